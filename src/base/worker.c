@@ -18,6 +18,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "storage/ipc.h"
+#include "storage/proc.h"
 #include "utils/pidfile.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -141,6 +142,23 @@ bool
 qdb_worker_shutdown_requested(void)
 {
 	return ShutdownRequestPending;
+}
+
+bool
+qdb_any_process_waits(const uint32 *events, int count)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+		uint32		event = proc->wait_event_info;
+
+		for (int k = 0; k < count; k++)
+		{
+			if (event == events[k] && proc->pid != 0)
+				return true;
+		}
+	}
+	return false;
 }
 
 void

@@ -54,6 +54,9 @@ extern void qdb_register_workers(void);
 extern void qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot);
 extern bool qdb_worker_shutdown_requested(void);
 
+/* Does a process of this server show one of these wait events? */
+extern bool qdb_any_process_waits(const uint32 *events, int count);
+
 /* Sleeps until the latch is set or the time has passed, then checks for interrupts. */
 extern void qdb_nap(long ms, uint32 wait_event);
 

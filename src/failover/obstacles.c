@@ -40,12 +40,9 @@ waits_for(const volatile PGPROC *proc, uint32 event)
 static bool
 startup_waits_for_barrier(void)
 {
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		if (waits_for(&ProcGlobal->allProcs[i], WAIT_EVENT_PROC_SIGNAL_BARRIER))
-			return true;
-	}
-	return false;
+	uint32		barrier = WAIT_EVENT_PROC_SIGNAL_BARRIER;
+
+	return qdb_any_process_waits(&barrier, 1);
 }
 
 /*

@@ -30,7 +30,6 @@
 #include "postmaster/postmaster.h"
 #include "replication/walreceiver.h"
 #include "storage/pmsignal.h"
-#include "storage/proc.h"
 #include "utils/wait_event.h"
 
 #include "base/datadir/datadir.h"
@@ -58,48 +57,19 @@ static int64 asked_us = 0;		/* since when it owes an answer; 0: it does
 								 * not */
 static int64 next_ask_us = 0;
 
-static bool
-is_writing_wal(void)
-{
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		switch (ProcGlobal->allProcs[i].wait_event_info)
-		{
-			case WAIT_EVENT_WAL_SYNC:
-			case WAIT_EVENT_WAL_WRITE:
-			case WAIT_EVENT_WAL_INIT_SYNC:
-			case WAIT_EVENT_WAL_INIT_WRITE:
-				if (ProcGlobal->allProcs[i].pid != 0)
-					return true;
-				break;
-			default:
-				break;
-		}
-	}
-	return false;
-}
-
-static bool
-awaits_insertion(void)
-{
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		const PGPROC *proc = &ProcGlobal->allProcs[i];
-
-		if (proc->pid != 0 && proc->wait_event_info == (PG_WAIT_LWLOCK | LWTRANCHE_WAL_INSERT))
-			return true;
-	}
-	return false;
-}
+static const uint32 wal_writes[] = {
+	WAIT_EVENT_WAL_SYNC, WAIT_EVENT_WAL_WRITE, WAIT_EVENT_WAL_INIT_SYNC, WAIT_EVENT_WAL_INIT_WRITE
+};
 
 /* A process that hangs while it inserts a record stops all flushes.  Short waits for insertions are mere load. */
 static bool
 is_insertion_stuck(uint64 flush)
 {
+	static const uint32 insertion = PG_WAIT_LWLOCK | LWTRANCHE_WAL_INSERT;
 	static int64 moved_us = 0;
 	static uint64 last_flush = 0;
 
-	if (flush != last_flush || !awaits_insertion())
+	if (flush != last_flush || !qdb_any_process_waits(&insertion, 1))
 		moved_us = qdb_co.now_us;
 	last_flush = flush;
 	return qdb_co.now_us - moved_us > INSERTION_US;
@@ -226,7 +196,7 @@ look(void)
 		remind_postmaster();
 	signs.now_us = qdb_co.now_us;
 	signs.flush = in_recovery ? GetWalRcvFlushRecPtr(NULL, NULL) : GetFlushRecPtr(NULL);
-	signs.writing = is_insertion_stuck(signs.flush) || is_writing_wal();
+	signs.writing = is_insertion_stuck(signs.flush) || qdb_any_process_waits(wal_writes, lengthof(wal_writes));
 	signs.asked_us = asked_us;
 
 	memset(symptoms, 0, sizeof(symptoms));

@@ -15,7 +15,6 @@
 #include "access/xlog_internal.h"
 #include "common/pg_prng.h"
 #include "common/relpath.h"
-#include "storage/proc.h"
 #include "utils/wait_event.h"
 
 #include "base/monitor/vitals.h"
@@ -50,22 +49,9 @@ static Volume volumes[QDB_MAX_VOLUMES] = {[DATA].shown.name = "data",[WAL].shown
 static int	nvolumes = FIRST_TABLESPACE;
 
 static bool
-is_writing_data(void)
-{
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		uint32		event = ProcGlobal->allProcs[i].wait_event_info;
-
-		if ((event == WAIT_EVENT_DATA_FILE_WRITE || event == WAIT_EVENT_DATA_FILE_EXTEND) &&
-			ProcGlobal->allProcs[i].pid != 0)
-			return true;
-	}
-	return false;
-}
-
-static bool
 is_storage_suspect(void)
 {
+	static const uint32 data_writes[] = {WAIT_EVENT_DATA_FILE_WRITE, WAIT_EVENT_DATA_FILE_EXTEND};
 	static uint32 seen_errors = 0;
 	static int64 error_us = 0;
 	static int64 no_writer_us = 0;
@@ -74,7 +60,7 @@ is_storage_suspect(void)
 	if (errors != seen_errors)
 		error_us = qdb_co.now_us;
 	seen_errors = errors;
-	if (no_writer_us == 0 || !is_writing_data())
+	if (no_writer_us == 0 || !qdb_any_process_waits(data_writes, lengthof(data_writes)))
 		no_writer_us = qdb_co.now_us;
 	return (error_us != 0 && qdb_co.now_us - error_us < SUSPICION_US) || qdb_co.now_us - no_writer_us > PROBE_US;
 }
