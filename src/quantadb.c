@@ -27,7 +27,6 @@
 #include "server/layout.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "router/backend/routed.h"

@@ -15,7 +15,7 @@
 
 #include "api/sql.h"
 #include "base/views.h"
-#include "cluster/election/preparation.h"
+#include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "core/backlog/throttle.h"
 #include "core/problems/list.h"

@@ -15,7 +15,7 @@
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 
-#include "cluster/election/preparation.h"
+#include "cluster/election/election.h"
 #include "core/backlog/throttle.h"
 #include "server/interrupts.h"
 

@@ -15,7 +15,6 @@
 #include "backup/backup.h"
 #include "base/job.h"
 #include "cluster/internal.h"
-#include "cluster/problem_report.h"
 
 char	   *qdb_verify_command = NULL;
 int			qdb_verify_interval_s = 7 * SECS_PER_DAY;

@@ -20,7 +20,6 @@
 #include "base/datadir/file.h"
 #include "base/job.h"
 #include "cluster/internal.h"
-#include "cluster/problem_report.h"
 
 int			qdb_backup_timeout_s = SECS_PER_DAY;
 

@@ -11,8 +11,8 @@
 
 #include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
-#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
+#include "core/election/raft_loss.h"
 
 #define SCRUB_US		INT64CONST(5000000)
 #define PROPOSE_US		INT64CONST(1000000)

@@ -21,7 +21,6 @@
 #include "base/monitor/vitals.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
-#include "cluster/problem_report.h"
 #include "core/problems/judge.h"
 
 #define LOOK_US				USECS_PER_SEC

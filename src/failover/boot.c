@@ -26,7 +26,6 @@
 #include "base/datadir/datadir.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"

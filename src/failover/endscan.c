@@ -44,7 +44,6 @@
 #include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"

@@ -26,7 +26,6 @@
 #include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/own_wal.h"
 
 #define CHECK_US		INT64CONST(5000000)

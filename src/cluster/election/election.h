@@ -9,6 +9,7 @@
 #define QDB_CLUSTER_ELECTION_H
 
 #include "cluster/internal.h"
+#include "core/election/readiness.h"
 
 /* ---- lease.c ---- */
 /* Epoch for which this node currently requests a lease, or 0. */
@@ -117,6 +118,14 @@ extern void qdb_promotion_given_up(const char *why);
 /* For the refusal of a switchover or a region swap. */
 #define QDB_CHANGING_HINT	"The state of the cluster is changing. Check quantadb_status() and try again."
 extern int	qdb_switchover_sqlstate(QdbResult result);
+
+/* ---- preparation.c ---- */
+/* Only on the primary.  The result points into nodes. */
+extern QdbSuccessors qdb_collect_successors(QdbRehearsalNode nodes[QDB_MAX_MEMBERS]);
+extern void qdb_begin_preparation(uint64 target);
+
+/* May writes stop now?  If not, and it is late, the caller refuses the switchover with that reason. */
+extern bool qdb_switchover_is_prepared(bool late, char *why);
 
 /* ---- freeze.c ---- */
 /* Stop WAL from becoming durable beyond *end.  Returns false if the caller must try again. */

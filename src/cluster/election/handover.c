@@ -43,7 +43,6 @@
 #include "base/router_shmem.h"
 #include "base/self_restart.h"
 #include "cluster/election/election.h"
-#include "cluster/election/preparation.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"

@@ -13,7 +13,7 @@
 #include "postmaster/bgwriter.h"
 
 #include "base/settings/limit_change.h"
-#include "cluster/election/preparation.h"
+#include "cluster/election/election.h"
 
 #define RETRY_US		(10 * 60 * INT64CONST(1000000))
 

@@ -30,7 +30,6 @@
 #include "storage/ipc.h"
 
 #include "cluster/membership/membership.h"
-#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
 #include "core/region/succession.h"
 

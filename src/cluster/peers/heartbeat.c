@@ -18,9 +18,7 @@
 #include "base/settings/limit_change.h"
 #include "base/status.h"
 #include "cluster/election/election.h"
-#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
-#include "cluster/problem_report.h"
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
 
