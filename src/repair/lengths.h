@@ -49,9 +49,6 @@ extern void qdb_publish_lengths(const QdbLengths *lengths);
 extern void qdb_confirm_lost_block(const QdbPageId *page);
 extern const char *qdb_why_file_is_short(void);
 
-/* ---- map_files.c ---- */
-extern void qdb_cut_partial_map_pages(void);
-
 /* ---- measure.c ---- */
 extern bool qdb_lengths_need_worker(void);
 extern bool qdb_lengths_tick(void);

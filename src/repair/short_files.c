@@ -13,6 +13,8 @@
 #include "repair/lengths.h"
 
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "access/xact.h"
 #include "access/xlog.h"
@@ -202,6 +204,38 @@ check_files(const ControlFileData *control)
 	qdb_publish_lengths(has_lost_blocks ? at_start : lengths);
 }
 
+static void
+cut_partial_page(const char *path)
+{
+	struct stat file;
+
+	if (stat(path, &file) != 0)
+		ereport(LOG, (errcode_for_file_access(), errmsg("[storage] could not stat file \"%s\": %m", path)));
+	else if (file.st_size % BLCKSZ == 0)
+		return;
+	else if (truncate(path, file.st_size - file.st_size % BLCKSZ) != 0)
+		ereport(LOG, (errcode_for_file_access(), errmsg("[storage] could not truncate file \"%s\": %m", path)));
+	else
+		ereport(LOG, (errmsg("[storage] removed a partial page from the end of file \"%s\"", path)));
+}
+
+/*
+ * The server ignores a partial last page of a free space map or visibility map, and maps need no repair from another
+ * member.  But clones would copy it, and pg_checksums rejects the file.  No other process can extend the files now.
+ */
+static void
+cut_partial_map_pages(void)
+{
+	QdbForkList list;
+
+	qdb_list_forks(&list, LOG);
+	for (size_t i = 0; i < list.count; i++)
+	{
+		if (qdb_is_map_page(&list.forks[i]))
+			cut_partial_page(qdb_page_path(&list.forks[i]));
+	}
+}
+
 /* At the start and in each crash restart. */
 void
 qdb_check_lengths_at_start(void)
@@ -219,7 +253,7 @@ qdb_check_lengths_at_start(void)
 	context = AllocSetContextCreate(CurrentMemoryContext, "quantadb lengths", ALLOCSET_DEFAULT_SIZES);
 	caller = MemoryContextSwitchTo(context);
 	check_files(control);
-	qdb_cut_partial_map_pages();
+	cut_partial_map_pages();
 	MemoryContextSwitchTo(caller);
 	MemoryContextDelete(context);
 }
