@@ -24,8 +24,8 @@
 #include "miscadmin.h"
 #include "base/datadir/file.h"
 #include "repair/repair.h"
+#include "server/buffer_table.h"
 #include "server/files.h"
-#include "server/stored.h"
 #include "storage/checksum.h"
 #include "storage/fd.h"
 
@@ -81,13 +81,13 @@ static bool
 copy_dirty_buffer(const QdbCompareItem *item, char *page)
 {
 	RelFileLocator locator = {item->tablespace, item->database, item->file};
-	Buffer		buffer = qdb_pin_if_cached(locator, item->block);
+	Buffer		buffer = qdb_pin_if_cached(locator, MAIN_FORKNUM, item->block);
 	bool		is_dirty;
 
 	if (buffer == InvalidBuffer)
 		return false;
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
-	is_dirty = qdb_buffer_needs_write(buffer);
+	is_dirty = (qdb_buffer_state(buffer - 1) & BM_DIRTY) != 0;
 	if (is_dirty)
 		memcpy(page, BufferGetPage(buffer), BLCKSZ);
 	UnlockReleaseBuffer(buffer);

@@ -233,13 +233,10 @@ lock_mapping(const QdbPageId *page, LWLockMode mode, LWLock **lock)
 void
 qdb_read_current_page(const QdbPageId *page, QdbStoredPage *current)
 {
-	LWLock	   *lock;
-	Buffer		buffer = lock_mapping(page, LW_SHARED, &lock) + 1;
+	Buffer		buffer = qdb_pin_if_cached(locator_of(page), (ForkNumber) page->relation.fork, page->block);
 	char	   *bytes = current->bytes.data;
 
-	LWLockRelease(lock);
-	if (buffer == InvalidBuffer ||
-		!ReadRecentBuffer(locator_of(page), (ForkNumber) page->relation.fork, page->block, buffer))
+	if (buffer == InvalidBuffer)
 	{
 		read_one_page(page, false, current);
 		return;

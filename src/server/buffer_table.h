@@ -25,6 +25,20 @@ qdb_buffer_tag(RelFileLocator locator, ForkNumber fork, BlockNumber block)
 	return tag;
 }
 
+/* Pins the buffer that has this page, or returns InvalidBuffer.  Never reads the file. */
+static inline Buffer
+qdb_pin_if_cached(RelFileLocator locator, ForkNumber fork, BlockNumber block)
+{
+	BufferTag	tag = qdb_buffer_tag(locator, fork, block);
+	uint32		hash = BufTableHashCode(&tag);
+	int			id;
+
+	LWLockAcquire(BufMappingPartitionLock(hash), LW_SHARED);
+	id = BufTableLookup(&tag, hash);
+	LWLockRelease(BufMappingPartitionLock(hash));
+	return id >= 0 && ReadRecentBuffer(locator, fork, block, id + 1) ? id + 1 : InvalidBuffer;
+}
+
 /* The width of the state depends on the version, so these two use the compiler's generic atomics. */
 static inline uint64
 qdb_buffer_state(int id)
