@@ -24,7 +24,6 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "postmaster/bgworker.h"
 #include "replication/logicalworker.h"
 #include "server/slots.h"
@@ -33,6 +32,7 @@
 #include "utils/wait_event.h"
 
 #include "core/wal/slots.h"
+#include "net/big_endian.h"
 #include "server/hooks.h"
 #include "slots/internal.h"
 #include "server/wait_event.h"
@@ -62,20 +62,16 @@ is_subscription(void)
 static XLogRecPtr
 allowed_flush(const char *reply)
 {
-	uint64		flush;
-
-	memcpy(&flush, reply + FLUSH_OFFSET, sizeof(flush));
-	return qdb_report_flush(&reports, pg_ntoh64(flush), GetFlushRecPtr(NULL), qdb_known_quorum());
+	return qdb_report_flush(&reports, qdb_get_int64(reply + FLUSH_OFFSET), GetFlushRecPtr(NULL), qdb_known_quorum());
 }
 
 static void
 send_reply(WalReceiverConn *conn, XLogRecPtr flush)
 {
 	char		reply[REPLY_BYTES];
-	uint64		value = pg_hton64(flush);
 
 	memcpy(reply, last_reply, sizeof(reply));
-	memcpy(reply + FLUSH_OFFSET, &value, sizeof(value));
+	qdb_put_int64(reply + FLUSH_OFFSET, flush);
 	(next_functions->walrcv_send) (conn, reply, sizeof(reply));
 }
 

@@ -16,8 +16,6 @@
  */
 #include "postgres.h"
 
-#include <unistd.h>
-
 #include "access/xact.h"
 #include "access/xlogreader.h"
 #include "access/xlogrecovery.h"
@@ -109,10 +107,8 @@ static QdbSlotList
 load_list(void)
 {
 	QdbSlotList list;
-	QdbSlotList foreign;
-	bool		exists = access(QDB_SLOT_LIST, F_OK) == 0 || errno != ENOENT;
 
-	if (!qdb_slot_list_load(QDB_SLOT_LIST, &list) && exists && !qdb_slot_list_load_any(QDB_SLOT_LIST, &foreign))
+	if (!qdb_slot_list_load(QDB_SLOT_LIST, &list) && list.unknown)
 		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("could not read file \"%s\"", QDB_SLOT_LIST)));
 	return list;
 }
