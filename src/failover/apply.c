@@ -26,11 +26,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "base/base.h"
 #include "base/datadir/datadir.h"
-#include "catalog/pg_control.h"
 #include "common/file_perm.h"
 #include "base/datadir/floor.h"
 #include "base/feature.h"

@@ -21,7 +21,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
 #include "base/datadir/former_identity.h"
 #include "base/datadir/datadir.h"
 #include "failover/failover.h"

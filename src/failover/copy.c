@@ -21,7 +21,6 @@
 #include "miscadmin.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
-#include "utils/wait_event.h"
 
 #include "base/datadir/former_identity.h"
 #include "base/datadir/seed.h"

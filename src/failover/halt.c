@@ -28,7 +28,6 @@
 #include "access/xlogrecovery.h"
 #include "common/relpath.h"
 #include "miscadmin.h"
-#include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 

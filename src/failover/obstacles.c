@@ -22,7 +22,6 @@
 #include "server/replay.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
-#include "storage/procsignal.h"
 #include "storage/sinvaladt.h"
 #include "utils/wait_event.h"
 

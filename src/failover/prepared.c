@@ -34,7 +34,6 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "catalog/pg_control.h"
-#include "miscadmin.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
 

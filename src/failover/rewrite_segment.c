@@ -26,7 +26,6 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "failover/wal_files.h"
-#include "storage/fd.h"
 
 typedef enum PageState
 {

@@ -22,7 +22,6 @@
 #include <signal.h>
 
 #include "failover/failover.h"
-#include "miscadmin.h"
 #include "replication/syncrep.h"
 #include "server/process.h"
 #include "storage/proc.h"

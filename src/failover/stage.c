@@ -20,7 +20,6 @@
 #include "base/base.h"
 #include "base/datadir/datadir.h"
 #include "common/file_perm.h"
-#include "common/file_utils.h"
 #include "common/relpath.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"

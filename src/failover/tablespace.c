@@ -21,7 +21,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "catalog/catalog.h"
 #include "commands/tablespace.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"

@@ -29,7 +29,6 @@
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
-#include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"

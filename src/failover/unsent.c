@@ -13,9 +13,6 @@
  */
 #include "postgres.h"
 
-#include "access/xlog.h"
-#include "access/xlog_internal.h"
-
 #include "core/election/quorum.h"
 #include "failover/failover.h"
 #include "failover/own_wal.h"

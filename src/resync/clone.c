@@ -21,9 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/twophase.h"
 #include "access/xlog.h"
-#include "catalog/catalog.h"
 #include "catalog/catversion.h"
 #include "base/bootstrap.h"
 #include "base/datadir/file.h"
@@ -33,11 +31,7 @@
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
-#include "replication/walsender.h"
 #include "storage/fd.h"
-#include "storage/lock.h"
-#include "utils/memutils.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define GIVE_UP_US			INT64CONST(300000000)	/* without any progress */

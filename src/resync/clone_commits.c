@@ -13,9 +13,6 @@
  */
 #include "postgres.h"
 
-#include "access/transam.h"
-#include "access/xlog_internal.h"
-
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/referee.h"

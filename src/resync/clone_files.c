@@ -23,10 +23,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "catalog/catalog.h"
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
-#include "common/relpath.h"
 #include "resync/referee.h"
 #include "resync/small_files.h"
 #include "failover/failover.h"

@@ -16,8 +16,6 @@
  */
 #include "postgres.h"
 
-#include "common/relpath.h"
-
 #include "base/datadir/file.h"
 #include "resync/referee.h"
 #include "resync/small_files.h"

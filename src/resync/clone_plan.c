@@ -33,7 +33,6 @@
 #include "resync/clone.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
-#include "miscadmin.h"
 #include "server/replay.h"
 #include "storage/bufpage.h"
 #include "storage/fd.h"

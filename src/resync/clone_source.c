@@ -18,7 +18,6 @@
 #include "postgres.h"
 
 #include "resync/clone.h"
-#include "miscadmin.h"
 
 #define LISTEN_US		INT64CONST(3000000) /* for all members to be heard */
 #define MAX_BEHIND		((uint64) 128 * 1024 * 1024)	/* bytes of WAL */

@@ -20,7 +20,6 @@
 #include "postmaster/interrupt.h"
 #include "storage/latch.h"
 #include "utils/guc.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define REPORTED			"source node reported: "

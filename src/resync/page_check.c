@@ -24,7 +24,6 @@
 #include <unistd.h>
 
 #include "common/relpath.h"
-#include "miscadmin.h"
 #include "storage/bufpage.h"
 #include "storage/fd.h"
 

@@ -24,7 +24,6 @@
 #include "storage/fd.h"
 #include "storage/latch.h"
 #include "utils/memutils.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define SPACE_STEP_BYTES		(4 * 1024 * 1024)	/* room is looked for each

@@ -20,16 +20,12 @@
 #include <unistd.h>
 
 #include "access/xlog_internal.h"
-#include "catalog/catalog.h"
-#include "catalog/pg_tablespace_d.h"
-#include "common/file_perm.h"
 #include "common/relpath.h"
 #include "base/datadir/file.h"
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 /* A file or folder of the source. */

@@ -24,9 +24,7 @@
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/rewind.h"
-#include "miscadmin.h"
 #include "storage/fd.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define FLUSH_POLL_MS	10

@@ -18,13 +18,9 @@
 #include "postgres.h"
 
 #include "access/xact.h"
-#include "access/xlog.h"
 #include "catalog/pg_proc.h"
-#include "miscadmin.h"
 #include "server/executor.h"
-#include "utils/builtins.h"
 #include "utils/fmgrtab.h"
-#include "utils/wait_event.h"
 
 #include "server/hooks.h"
 #include "slots/internal.h"

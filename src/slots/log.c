@@ -26,7 +26,6 @@
 #include "access/xlog.h"
 #include "access/xloginsert.h"
 #include "access/rewriteheap.h"
-#include "miscadmin.h"
 #include "replication/message.h"
 #include "server/slots.h"
 #include "storage/fd.h"

@@ -42,7 +42,6 @@
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
 #include "utils/timestamp.h"
-#include "utils/wait_event.h"
 
 #include "net/big_endian.h"
 #include "server/hooks.h"

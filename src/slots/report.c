@@ -29,7 +29,6 @@
 #include "server/slots.h"
 #include "storage/latch.h"
 #include "utils/guc.h"
-#include "utils/wait_event.h"
 
 #include "core/wal/slots.h"
 #include "net/big_endian.h"

@@ -17,7 +17,6 @@
 #include "storage/fd.h"
 #include "storage/ipc.h"
 #include "utils/memutils.h"
-#include "utils/wait_event.h"
 
 #include "slots/internal.h"
 #include "server/wait_event.h"

@@ -19,7 +19,6 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
-#include "miscadmin.h"
 #include "storage/fd.h"
 #include "utils/wait_event.h"
 

@@ -25,7 +25,6 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "replication/walsender.h"
-#include "storage/fd.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 #include "utils/memutils.h"

@@ -27,7 +27,6 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#include "access/rmgr.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecord.h"

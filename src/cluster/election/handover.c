@@ -36,7 +36,6 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "miscadmin.h"
 #include "storage/ipc.h"
 
 #include "base/feature.h"

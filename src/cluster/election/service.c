@@ -19,7 +19,6 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "miscadmin.h"
 
 #include "base/router_shmem.h"
 #include "base/self_restart.h"

@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "common/file_perm.h"
 #include "miscadmin.h"
 #include "port.h"
 #include "postmaster/postmaster.h"

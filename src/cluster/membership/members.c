@@ -14,7 +14,6 @@
 
 #include "core/election/membership.h"
 
-#include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"

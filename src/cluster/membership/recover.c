@@ -24,7 +24,6 @@
 
 #include "access/xlog.h"
 #include "common/file_perm.h"
-#include "miscadmin.h"
 #include "port.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"

@@ -19,7 +19,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlogrecovery.h"
 
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"

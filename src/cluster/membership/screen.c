@@ -13,7 +13,6 @@
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
-#include "cluster/peers/peers.h"
 #include "core/election/replace.h"
 
 #define SLOT_WANTED_US		(1000 * 1000)

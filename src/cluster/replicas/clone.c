@@ -19,8 +19,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "miscadmin.h"
-
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peers/peers.h"

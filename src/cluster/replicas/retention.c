@@ -23,7 +23,6 @@
 #include "base/datadir/control_file.h"
 #include "core/wal/retain.h"
 #include "core/election/witness.h"
-#include "miscadmin.h"
 #include "postmaster/bgwriter.h"
 
 #include "base/status.h"
