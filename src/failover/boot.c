@@ -21,12 +21,10 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
 #include "base/datadir/former_identity.h"
 #include "base/datadir/datadir.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"

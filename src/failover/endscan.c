@@ -40,9 +40,9 @@
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
+#include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
-#include "failover/histories.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -101,8 +101,7 @@ open_segment(ScanSource *source, XLogSegNo segno)
 		if (errno != ENOENT)
 			read_failure = errno;
 		grant = qdb_grant_of_timeline(source->state, timeline);
-		if (grant == NULL || grant->parent_timeline == 0 || grant->parent_timeline >= timeline ||
-			segno >= grant->fork / wal_segment_size)
+		if (!qdb_grant_has_parent(grant) || segno >= grant->fork / wal_segment_size)
 			return false;
 		timeline = grant->parent_timeline;
 	}
@@ -128,12 +127,6 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	return XLOG_BLCKSZ;
 }
 
-static void
-close_segment(XLogReaderState *reader)
-{
-	reader->seg.ws_file = -1;
-}
-
 static XLogReaderState *
 begin_scan(ScanSource *source, const QdbState *state, TimeLineID timeline)
 {
@@ -143,11 +136,7 @@ begin_scan(ScanSource *source, const QdbState *state, TimeLineID timeline)
 	source->state = state;
 	source->timeline = timeline;
 	source->fd = -1;
-	reader = XLogReaderAllocate(wal_segment_size, NULL,
-								XL_ROUTINE(.page_read = read_page,
-										   .segment_open = NULL,
-										   .segment_close = close_segment),
-								source);
+	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), source);
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
 	reader->system_identifier = GetSystemIdentifier();
@@ -325,7 +314,7 @@ find_epoch(const QdbState *state, QdbEndOfWal *end)
 		end->epoch = 0;
 		if (grant == NULL && (state->ngrants == 0 || timeline < state->grants[0].timeline))
 			return true;
-		if (grant != NULL && (grant->parent_timeline == 0 || grant->parent_timeline >= timeline))
+		if (grant != NULL && !qdb_grant_has_parent(grant))
 		{
 			/* The first: the fork is where its epoch record begins. */
 			if (end->end > grant->fork)

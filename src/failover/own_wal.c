@@ -43,6 +43,19 @@ qdb_wal_path(const char *folder, const QdbHistory *history, TimeLineID tip)
 	return path;
 }
 
+QdbWalPath *
+qdb_local_wal_path(TimeLineID tip)
+{
+	QdbHistory	history;
+	QdbWalPath *path;
+
+	if (!qdb_history_read(tip, &history))
+		return NULL;
+	path = qdb_wal_path(XLOGDIR, &history, tip);
+	qdb_history_free(&history);
+	return path;
+}
+
 static bool
 open_segment(QdbWalPath *path, XLogSegNo segno)
 {
@@ -100,22 +113,12 @@ read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr targe
 	return XLOG_BLCKSZ;
 }
 
-static void
-close_segment(XLogReaderState *reader)
-{
-	reader->seg.ws_file = -1;
-}
-
 XLogReaderState *
 qdb_wal_reader(QdbWalPath *path)
 {
 	XLogReaderState *reader;
 
-	reader = XLogReaderAllocate(wal_segment_size, NULL,
-								XL_ROUTINE(.page_read = read_page,
-										   .segment_open = NULL,
-										   .segment_close = close_segment),
-								path);
+	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), path);
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
 	reader->system_identifier = path->system_identifier;

@@ -25,10 +25,10 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
+#include "core/wal/history.h"
 #include "failover/failover.h"
 #include "failover/lost.h"
 #include "failover/wal_files.h"
-#include "miscadmin.h"
 #include "replication/walreceiver.h"
 #include "storage/fd.h"
 #include "storage/lwlock.h"
@@ -189,7 +189,6 @@ find_fork(const TrimContext *trim, const QdbWalPath *own, TimeLineID *timeline, 
 static void
 save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 {
-	QdbHistory	history;
 	QdbWalPath *own;
 	QdbLostWal *lost = &trim->lost;
 	TimeLineID	replayed;
@@ -199,10 +198,9 @@ save_tail(TrimContext *trim, XLogReaderState *volatile *reader)
 
 	(void) GetXLogReplayRecPtr(&replayed);
 	lost->timeline = qdb_newest_timeline(replayed);
-	if (!qdb_history_read(lost->timeline, &history))
+	lost->path = own = qdb_local_wal_path(lost->timeline);
+	if (own == NULL)
 		ereport(ERROR, (errmsg("could not read the history of timeline %u", lost->timeline)));
-	lost->path = own = qdb_wal_path(XLOGDIR, &history, lost->timeline);
-	qdb_history_free(&history);
 	if (!find_fork(trim, own, &fork_timeline, &lost->start))
 		return;
 	lost->epoch = trim->grant->epoch;
@@ -352,8 +350,7 @@ check_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history, bo
 	QdbHistory	history;
 
 	*suspect = false;
-	if (timeline <= trim->last_timeline || grant == NULL || grant->parent_timeline == 0 ||
-		grant->parent_timeline >= timeline || is_below_floor(trim, grant))
+	if (timeline <= trim->last_timeline || !qdb_grant_has_parent(grant) || is_below_floor(trim, grant))
 		return true;
 	if (!qdb_history_read(timeline, &history))
 		return false;

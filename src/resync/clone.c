@@ -21,9 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/twophase.h"
 #include "access/xlog.h"
-#include "catalog/catalog.h"
 #include "catalog/catversion.h"
 #include "base/bootstrap.h"
 #include "base/datadir/file.h"
@@ -33,11 +31,7 @@
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
-#include "replication/walsender.h"
 #include "storage/fd.h"
-#include "storage/lock.h"
-#include "utils/memutils.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define GIVE_UP_US			INT64CONST(300000000)	/* without any progress */
@@ -72,22 +66,14 @@ bool
 qdb_clone_refuse(QdbClone *clone, const char *hint, const char *fmt,...)
 {
 	char		text[QDB_REASON_SIZE];
-	int			save_errno = errno;
 	va_list		args;
 
-	errno = save_errno;
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
 	clone->fatal = true;
 	strlcpy(clone->hint, hint, sizeof(clone->hint));
 	return qdb_fetch_fail(clone->fetch, "%s", text);
-}
-
-void
-qdb_clone_copies(void)
-{
-	qdb_clone_set_phase(QDB_CLONE_COPYING, "", "", 0);
 }
 
 void
@@ -301,9 +287,7 @@ qdb_clone_await(QdbClone *clone, bool quorum, XLogRecPtr lsn)
 		if (qdb_now_us() > began + AWAIT_US)
 			return qdb_fetch_fail(fetch, quorum ? "the cloned data has not been replicated to a quorum" :
 								  "the source node is too far behind the primary");
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 50, qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(50, qdb_wait_event(QDB_WAIT_RESYNC));
 	}
 }
 
@@ -335,15 +319,8 @@ static XLogRecPtr
 oldest_for_witness(const QdbClone *clone)
 {
 	uint64		room = Max((int64) qdb_wal_retention_limit_mb * 1024 * 1024 - 2 * (int64) wal_segment_size, 0);
-	XLogRecPtr	kept_from = InvalidXLogRecPtr;
+	XLogRecPtr	kept_from = qdb_peer_status(clone->holder.member).kept_from;
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if (qdb_shared->peers[i].member == clone->holder.member)
-			kept_from = qdb_shared->peers[i].kept_from;
-	}
-	LWLockRelease(qdb_shared->state_lock);
 	return kept_from == InvalidXLogRecPtr ? kept_from : Max(kept_from, clone->end.flush - Min(clone->end.flush, room));
 }
 
@@ -366,10 +343,7 @@ await_others(QdbClone *clone)
 								  LSN_FORMAT_ARGS(clone->state.redo), qdb_member_label(lacking));
 		if (!qdb_fetch_position(clone->primary, &position))
 			return false;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 100,
-						 qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		qdb_nap(100, qdb_wait_event(QDB_WAIT_RESYNC));
 	}
 	return true;
 }
@@ -445,24 +419,22 @@ put_in_place(QdbClone *clone, const char *lost)
 	_exit(2);
 }
 
-/* Errors of the file system end an attempt like those of the connection. */
-static bool
+/* Returns only after a failure.  Errors of the file system end an attempt like those of the connection. */
+static void
 guarded_attempt(QdbClone *clone, char *why)
 {
-	volatile bool ok = false;
 	MemoryContext context = CurrentMemoryContext;
 
 	PG_TRY();
 	{
-		const char *lost;
+		if (attempt(clone, why))
+		{
+			const char *lost = qdb_clone_save_lost(clone);
 
-		ok = attempt(clone, why);
-		lost = ok ? qdb_clone_save_lost(clone) : "";
-		if (ok && hold_still(clone))
-			put_in_place(clone, lost);
-		else if (ok)
+			if (hold_still(clone))
+				put_in_place(clone, lost);
 			strlcpy(why, "this node started following a different primary during the clone", QDB_REASON_SIZE);
-		ok = false;
+		}
 	}
 	PG_CATCH();
 	{
@@ -480,7 +452,6 @@ guarded_attempt(QdbClone *clone, char *why)
 		qdb_clone_disconnect(clone);
 	}
 	PG_END_TRY();
-	return ok;
 }
 
 static void
@@ -490,12 +461,7 @@ pause_ms(int ms)
 	int64		left;
 
 	while ((left = until - qdb_now_us()) > 0)
-	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 left / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
-	}
+		qdb_nap(left / 1000 + 1, qdb_wait_event(QDB_WAIT_RESYNC));
 }
 
 static void
@@ -508,9 +474,10 @@ note_attempt(const char *why)
 	qdb_clone_set_phase(QDB_CLONE_CONNECTING, why, "", 0);
 }
 
-bool
-qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
+void
+qdb_clone_run(const QdbIdentity *self, bool joining)
 {
+	char		why[QDB_REASON_SIZE] = "";
 	QdbClone   *clone = palloc0(sizeof(QdbClone));
 	uint64		best = 0;
 	int64		deadline = qdb_now_us() + GIVE_UP_US;
@@ -530,7 +497,7 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 		}
 		why[0] = '\0';
 		clone->exhausted = clone->undecided = false;
-		(void) guarded_attempt(clone, why);
+		guarded_attempt(clone, why);
 
 		/* The old data can still follow the primary, and may be the only intact copy. */
 		clone->fatal |= clone->exhausted && qdb_shared->clone.requested;
@@ -547,5 +514,5 @@ qdb_clone_run(const QdbIdentity *self, bool joining, char *why)
 	(void) qdb_remove_file(QDB_STAGE_VOID);
 	qdb_clone_set_phase(QDB_CLONE_FAILED, why, clone->hint, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE);
 	pfree(clone);
-	return false;
+	ereport(LOG, (errmsg("[failover] Clone was abandoned: %s", why)));
 }

@@ -23,17 +23,14 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "catalog/catalog.h"
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
-#include "common/relpath.h"
 #include "resync/referee.h"
 #include "resync/small_files.h"
 #include "failover/failover.h"
 #include "failover/wal_files.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
-#include "server/files.h"
 #include "storage/fd.h"
 
 #define SAVE_BYTES			(16 * 1024 * 1024)
@@ -309,13 +306,6 @@ write_bytes(FileSink *sink, const uint8 *data, uint32 length, uint64 offset)
 }
 
 static void
-relation_path(const QdbRelationName *name, char *path)
-{
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
-					  name->segment, path, MAXPGPATH);
-}
-
-static void
 note_progress(FileSink *sink, uint64 bytes)
 {
 	sink->done += bytes;
@@ -393,7 +383,7 @@ take_piece(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransfer
 
 	if (answer->length > request->length)
 		return qdb_fetch_fail(fetch, "response from the source node is too long");
-	relation_path(&request->relation, path);
+	qdb_name_segment_file(&request->relation, path, sizeof(path));
 	snprintf(staged, sizeof(staged), QDB_CLONE_DIR "/%s", path);
 	pages = qdb_verify_pages(&sink->clone->pages, &request->relation,
 							 request->relation.segment * RELSEG_SIZE + request->offset / BLCKSZ,
@@ -571,8 +561,9 @@ qdb_clone_files(QdbClone *clone)
 		qdb_clone_consult_referee(clone, &sink->files);
 	if (!clone->resumed)
 		clone->state.bytes_total = clone->self.witness ? 0 : clone->info.bytes;
+	/* What can be wrong with this server has been looked at: who waits for that goes on. */
 	if (ok)
-		qdb_clone_copies();
+		qdb_clone_set_phase(QDB_CLONE_COPYING, "", "", 0);
 	ok = ok && fetch_relations(sink) && fetch_files(sink);
 	close_file(sink);
 	pfree(sink->files.data != NULL ? sink->files.data : palloc(1));

@@ -24,10 +24,10 @@
 #include <unistd.h>
 
 #include "common/relpath.h"
-#include "miscadmin.h"
 #include "storage/bufpage.h"
 #include "storage/fd.h"
 
+#include "base/status.h"
 #include "resync/checksums.h"
 #include "resync/page_check.h"
 #include "server/files.h"
@@ -124,10 +124,9 @@ static const char *
 describe(const Suspect *suspect)
 {
 	static char text[MAXPGPATH + 32];
-	const QdbRelationName *name = &suspect->relation;
 	char		path[MAXPGPATH];
 
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork, 0, path, MAXPGPATH);
+	qdb_name_segment_file(&suspect->relation, path, sizeof(path));
 	snprintf(text, sizeof(text), "block %u of relation %s", suspect->block, path);
 	return text;
 }
@@ -215,21 +214,6 @@ ask_for_invalid(Donor *donor)
 	return true;
 }
 
-static QdbPeerStatus
-peer_status(uint64 member)
-{
-	QdbPeerStatus status = {0};
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if (qdb_shared->peers[i].member == member)
-			status = qdb_shared->peers[i];
-	}
-	LWLockRelease(qdb_shared->state_lock);
-	return status;
-}
-
 /*
  * A member with known damage must prepare a manifest, which it refuses if its valid pages may be wrong.  Pages of
  * zeros are common, so they force a restartpoint only now and then.
@@ -239,7 +223,7 @@ is_usable(Donor *donor)
 {
 	QdbPageCheck *check = donor->check;
 	bool		is_urgent = find_invalid(check) != NULL;
-	bool		must_prepare = donor->member != check->holder && peer_status(donor->member).reserved;
+	bool		must_prepare = donor->member != check->holder && qdb_peer_status(donor->member).reserved;
 	QdbManifestInfo info;
 
 	if (!qdb_fetch_control(donor->fetch, &donor->control))
@@ -275,7 +259,7 @@ QdbFetch *
 qdb_open_standby(const QdbPageCheck *check, const QdbMember *member)
 {
 	QdbFilesHello hello = qdb_files_hello(check->self, QDB_FILES_CLONE, check->welcome->epoch);
-	QdbPeerStatus peer = peer_status(member->id);
+	QdbPeerStatus peer = qdb_peer_status(member->id);
 	QdbFilesWelcome welcome;
 	char		why[QDB_REASON_SIZE];
 	bool		retry;

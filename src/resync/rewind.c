@@ -24,7 +24,6 @@
 #include "storage/fd.h"
 #include "storage/latch.h"
 #include "utils/memutils.h"
-#include "utils/wait_event.h"
 #include "server/wait_event.h"
 
 #define SPACE_STEP_BYTES		(4 * 1024 * 1024)	/* room is looked for each
@@ -268,8 +267,7 @@ qdb_rewind_run(const QdbIdentity *self)
 		ErrorData  *edata = qdb_take_error(context);
 
 		note_failure(edata->message, edata->sqlerrcode);
-		if (rewind->fetch != NULL)
-			qdb_fetch_close(rewind->fetch);
+		qdb_fetch_close(rewind->fetch);
 		if (edata->sqlerrcode == ERRCODE_DISK_FULL)
 			release_staged_space(rewind);
 	}

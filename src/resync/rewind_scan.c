@@ -33,13 +33,10 @@
 static QdbWalPath *
 path_of(TimeLineID timeline)
 {
-	QdbHistory	history;
-	QdbWalPath *path;
+	QdbWalPath *path = qdb_local_wal_path(timeline);
 
-	if (!qdb_history_read(timeline, &history))
+	if (path == NULL)
 		qdb_rewind_impossible("could not read the history of timeline %u", timeline);
-	path = qdb_wal_path(XLOGDIR, &history, timeline);
-	qdb_history_free(&history);
 	return path;
 }
 
@@ -234,12 +231,7 @@ note_block(QdbRewind *rewind, const RelFileLocator * node, BlockNumber block)
 	key.segment = block / RELSEG_SIZE;
 	segment = hash_search(rewind->segments, &key, HASH_ENTER, &found);
 	if (!found)
-	{
 		segment->bits = palloc0(RELSEG_SIZE / 8);
-		segment->nblocks = 0;
-	}
-	if ((segment->bits[bit / 8] & (1 << bit % 8)) == 0)
-		segment->nblocks++;
 	segment->bits[bit / 8] |= 1 << bit % 8;
 }
 

@@ -36,13 +36,11 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "miscadmin.h"
 #include "storage/ipc.h"
 
 #include "base/feature.h"
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
-#include "cluster/election/preparation.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"

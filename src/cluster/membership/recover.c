@@ -24,13 +24,11 @@
 
 #include "access/xlog.h"
 #include "common/file_perm.h"
-#include "miscadmin.h"
 #include "port.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
 
 #include "cluster/membership/membership.h"
-#include "cluster/own_files.h"
 #include "cluster/peers/peers.h"
 #include "core/region/succession.h"
 
