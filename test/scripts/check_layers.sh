@@ -77,10 +77,12 @@ result "the engine calls no feature" \
 			for (name in users) if (name in offered) print users[name], name
 		}')"
 
-# A feature could otherwise have itself called through a pointer that it stores.  qdb_co has only data.
+# A feature could otherwise have itself called through a pointer that it stores.  These variables hold only data.
+data='qdb_(co|voters|bootstrap_status|am_bootstrap_worker|slot_wanted_us)'
 engine_files=$(find src -name '*.[ch]' | grep -vE "^src/($features|bin|operator)/")
 # shellcheck disable=SC2086 # no file name has a space
-variables=$(sed -nE 's/^extern [^(]*(\(\*)?\b(qdb_\w+)(\) *\(|[;[]).*/\2/p' $engine_files | grep -vx qdb_co | paste -sd '|')
+variables=$(sed -nE 's/^extern [^(]*(\(\*)?\b(qdb_\w+)(\) *\(|[;[]).*/\2/p' $engine_files |
+	grep -vxE "$data" | paste -sd '|')
 result "no feature assigns a variable of the engine" \
 	"$([[ "|$variables|" == *'|qdb_effects|'* ]] || echo 'the variables of the engine are not found'
 		grep -rnE --include='*.c' "(^|[^.>[:alnum:]_])($variables)([.]\w+|\[[^]]*\])* =[^=]" src |
