@@ -59,7 +59,7 @@ sub ran_only_as_owner
 
 my $sequence = $p->sql('eu', q{SELECT 'counters.s'::regclass::oid});
 for my $case (
-	[ monitoring => 'SELECT percent_left FROM quantadb_sequences', '100.0' ],
+	[ position => "SELECT quantadb_mm.drawn($sequence) + 1 - seqmin FROM pg_sequence WHERE seqrelid = $sequence", 0 ],
 	[ restore => q{SELECT quantadb_mm.advance_sequences(t) FROM quantadb_mm.tables t WHERE name = 'app.t'}, '' ])
 {
 	my ($label, $query, $want) = @$case;
