@@ -62,7 +62,7 @@ static struct sigaction next_quit;
 static void
 post_analyze(QDB_POST_ANALYZE_PARAMS)
 {
-	const Oid  *types;
+	const Oid  *types = NULL;
 	int			ntypes = qdb_resolved_parameters(pstate, &types);
 
 	if (next_analyze)
