@@ -16,7 +16,7 @@
 #include "utils/resowner.h"
 
 #include "multimaster/batch.h"
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/peers.h"
 
 #define MAX_DEADLOCKS		10

@@ -30,7 +30,7 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"

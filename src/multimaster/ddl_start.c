@@ -23,7 +23,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 
 static const Oid prepare_types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};

@@ -11,7 +11,7 @@
 #include "commands/defrem.h"
 #include "utils/lsyscache.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 
 /* Is the USING clause absent, the column itself, or its cast to the new type? */
 static bool

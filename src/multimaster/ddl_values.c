@@ -18,7 +18,7 @@
 #include "parser/parse_relation.h"
 #include "utils/fmgroids.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 
 #define LETTERS		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 

@@ -19,7 +19,7 @@
 #include "utils/builtins.h"
 #include "utils/datum.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_has_mutable_default);

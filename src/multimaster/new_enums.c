@@ -20,7 +20,7 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 
 /* Of the current batch, in TopTransactionContext. */
 static List *new_types = NIL;

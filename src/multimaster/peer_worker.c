@@ -26,7 +26,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"

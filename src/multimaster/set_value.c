@@ -26,7 +26,7 @@
 #include "utils/fmgroids.h"
 #include "utils/syscache.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_set_value);

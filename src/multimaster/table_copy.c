@@ -24,7 +24,7 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
-#include "multimaster/ddl.h"
+#include "multimaster/ddl_support.h"
 #include "server/hooks.h"
 
 static ExecutorStart_hook_type next_start = NULL;

@@ -16,7 +16,7 @@
 #ifndef QDB_CORE_OPERATOR_NEXT_STEP_H
 #define QDB_CORE_OPERATOR_NEXT_STEP_H
 
-#include "core/operator/seen.h"
+#include "core/operator/safeguards.h"
 
 typedef enum QdbOutlook
 {
@@ -42,17 +42,6 @@ typedef struct QdbNextStep
 /* ---- next_step.c ---- */
 
 extern QdbNextStep qdb_next_operator_step(const QdbSeen *seen);
-
-/* ---- safeguards.c ---- */
-
-/* Any of these pods may have a vote.  The number goes down only when the members have shown otherwise. */
-extern int	qdb_pods_to_keep(const QdbSeen *seen);
-
-/* The ID of the cluster that last had a primary, "unknown" if none was recorded, or "" if there was no cluster. */
-extern const char *qdb_existing_cluster(const QdbSeen *seen);
-
-/* Must pods that find neither data nor a backup refuse to create an empty cluster? */
-extern bool qdb_needs_guard(const QdbSeen *seen);
 
 /* ---- applied.c ---- */
 

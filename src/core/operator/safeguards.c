@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "core/operator/next_step.h"
+#include "core/operator/safeguards.h"
 
 #include <string.h>
 

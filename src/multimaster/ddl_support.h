@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * ddl.h
+ * ddl_support.h
  *		What the hooks in ddl.c learn about a command, and do before and after it.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_MULTIMASTER_DDL_H
-#define QDB_MULTIMASTER_DDL_H
+#ifndef QDB_MULTIMASTER_DDL_SUPPORT_H
+#define QDB_MULTIMASTER_DDL_SUPPORT_H
 
 #include "nodes/parsenodes.h"
 #include "nodes/plannodes.h"
@@ -63,4 +63,4 @@ extern void *qdb_before_enum_command(const Node *statement);
 extern void qdb_after_enum_command(const Node *statement, void *saved);
 extern void qdb_track_new_enums(bool in_batch);
 
-#endif							/* QDB_MULTIMASTER_DDL_H */
+#endif							/* QDB_MULTIMASTER_DDL_SUPPORT_H */
