@@ -101,7 +101,8 @@ start_demo() {	# run, run-shards or run-serverless
 	chmod 700 "$dir"
 	install -m 644 scripts/demo.sh scripts/demo_shards.sh scripts/demo_serverless.sh "$dir/"
 	say "== Copying PostgreSQL to demo/install, and installing QuantaDB into the copy"
-	staged=$(test/runner/stage.sh "$(readlink -f "$dir")/install" 2>"$dir/install.log") || die "$(cat "$dir/install.log")"
+	staged=$(test/runner/stage.sh "$(readlink -f "$dir")/install" 2>"$dir/install.log") ||
+		die "$(cat "$dir/install.log")"
 	ln -s "$(dirname "$staged")" "$dir/bin"
 	(
 		close_inherited_files

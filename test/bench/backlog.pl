@@ -59,7 +59,8 @@ sub one_is_behind
 	printf "no writes with one standby %d s behind: p50 %d ms; with none: p50 %d ms\n", $behind, map { median(@{ $results->{$_} }) } qw(one none);
 
 	# Waiting for that standby would make the outage hundreds of times as long.
-	return target('outage with one standby behind, over the outage with none', '<=', 4, ratios(@$results{qw(one none)}));
+	return target('outage with one standby behind, over the outage with none',
+		'<=', 4, ratios(@$results{qw(one none)}));
 }
 
 # One session commits large statements without waiting for the standbys, and returns its process.

@@ -64,7 +64,9 @@ sub count
 	QuantaCallgrind::control($_, 'zero') for values %pids;
 	$commit->() for 1 .. $COMMITS;
 	my $profiles = $ENV{QUANTADB_BENCH_PROFILES} || $c->{dir};
-	my %counts = map { $_ => [ map { $_ / $COMMITS } QuantaCallgrind::collect($c->{dir}, $pids{$_}, "$profiles/$name.$_") ] } keys %pids;
+	my %counts = map {
+		$_ => [ map { $_ / $COMMITS } QuantaCallgrind::collect($c->{dir}, $pids{$_}, "$profiles/$name.$_") ]
+	} keys %pids;
 	$counts{all} = [ map { my $k = $_; sum0(map { $_->[$k] } values %counts) } 0, 1 ];
 
 	my $costs = read_profile("$profiles/$name.backend");

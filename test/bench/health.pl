@@ -65,7 +65,8 @@ for my $where ([ $p, '/primary' ], [ $r, '/replica?lag=16MB' ])
 		  $where->[1], @$how, median(@cpu), join(' ', map { sprintf '%.1f', $_ } @cpu), median(@p50), median(@p99), percentile(100, @max),
 		  $failures, $resumed, $requests;
 		is($failures, 0, "@$how: every request is answered");
-		target("@$how: percent of a core for each 1,000 checks per second", '<=', 30, map { $_ * 1000 / $rate } @cpu) if $how->[0] eq 'keep';
+		target("@$how: percent of a core for each 1,000 checks per second", '<=', 30, map { $_ * 1000 / $rate } @cpu)
+		  if $how->[0] eq 'keep';
 	}
 }
 

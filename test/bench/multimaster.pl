@@ -83,7 +83,8 @@ sub measure_latency
 	printf "| %s | %d | %.2f | %.2f |\n", $_, scalar(@{ $ms{$_} }), median(@{ $ms{$_} }), percentile(99, @{ $ms{$_} }) for @lines;
 
 	# A commit that waited for the peer would take a hundred times as long.
-	target("$_: commit latency over that with 0 ms", '<=', 4, median(@{ $ms{$_} }) / median(@{ $ms{'0 ms'} })) for '80 ms', 'cut';
+	target("$_: commit latency over that with 0 ms", '<=', 4, median(@{ $ms{$_} }) / median(@{ $ms{'0 ms'} }))
+	  for '80 ms', 'cut';
 	return;
 }
 
@@ -178,8 +179,10 @@ sub measure_rate
 	{
 		my @sides = @$results{ $table, 'plain' };
 		printf "| $table / plain | %s | %s | %s | %s | %s |\n", map { summary(ratios(@sides, $_)) } @columns;
-		target("$workload: a $table table over plain logical replication", '>=', $least_rate{$table}, ratios(@sides, 'rate'));
-		target("$workload: its WAL per write over plain logical replication", '<=', $most_wal{$workload}{$table}, ratios(@sides, 'wal'));
+		target("$workload: a $table table over plain logical replication",
+			'>=', $least_rate{$table}, ratios(@sides, 'rate'));
+		target("$workload: its WAL per write over plain logical replication",
+			'<=', $most_wal{$workload}{$table}, ratios(@sides, 'wal'));
 	}
 	return;
 }

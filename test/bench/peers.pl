@@ -126,7 +126,8 @@ Peers::Report::update_docs(@chosen) if $ENV{QUANTADB_BENCH_DOCS};
 is(Peers::Report::total($_, 'lost'), 0, "$_->{title}: no acknowledged row is lost") for @chosen;
 for my $system (grep { $_->{class} eq 'Peers::QuantaDB' } @chosen)
 {
-	target("$system->{title}, $_: outage in seconds", '<=', $longest_outage{$_}, Peers::Report::figures($system, $_, 'outage'))
+	target("$system->{title}, $_: outage in seconds",
+		'<=', $longest_outage{$_}, Peers::Report::figures($system, $_, 'outage'))
 	  for Peers::Report::events();
 }
 done_testing();

@@ -59,8 +59,10 @@ sub speed
 			$rounds[$round][$on] = select_only($c->conninfo_routed(1), router(1));
 		}
 	}
-	target('16 busy clients, throughput with a pool over that without', '>=', 0.75, map { $_->[1][0] / $_->[0][0] } @rounds);
-	return target("the same for the router's CPU time per request", '<=', 1.35, map { $_->[1][1] / $_->[0][1] } @rounds);
+	target('16 busy clients, throughput with a pool over that without',
+		'>=', 0.75, map { $_->[1][0] / $_->[0][0] } @rounds);
+	return target("the same for the router's CPU time per request",
+		'<=', 1.35, map { $_->[1][1] / $_->[0][1] } @rounds);
 }
 
 # Sends each session its request, at most 100 at a time and $rate per second.  Returns the answers and latencies.
@@ -148,12 +150,14 @@ sub clients
 		}
 		push @cpu, (cpu_us($pid) - $before) / $batch;
 	}
-	printf "pool, router's CPU time per login: %d us at %d clients, %d us at %d\n", $cpu[1], 2 * $batch, $cpu[-1], $clients;
+	printf "pool, router's CPU time per login: %d us at %d clients, %d us at %d\n",
+	  $cpu[1], 2 * $batch, $cpu[-1], $clients;
 	target('the later logins over the earlier ones', '<=', 2.5, $cpu[-1] / $cpu[1]);
 	my $released = $c->sql(3, 'SELECT released FROM quantadb_router');
 	target("kB for each of $released released sessions", '<=', 10, (private_kb($pid) - $kb) / $released);
 	my $began = time;
-	my ($answers, $latencies) = in_turn(\@sessions, $requests_per_second, sub { execute('p') . sync }, sub { $c->kill_all(1) if $_[0] == int($clients / 2) });
+	my ($answers, $latencies) = in_turn(\@sessions, $requests_per_second, sub { execute('p') . sync },
+		sub { $c->kill_all(1) if $_[0] == int($clients / 2) });
 	my @wrong = grep { $answers->[ $_ - 1 ] ne "2 D:$_ C:SELECT 1 Z:I" } 1 .. $clients;
 	printf "pool, one request of each client, through a failover: %d s, %d errors; latency p50 %d ms, p99 %d ms\n",
 	  time - $began, scalar @wrong, map { 1000 * percentile($_, @$latencies) } 50, 99;

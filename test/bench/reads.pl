@@ -82,7 +82,8 @@ for my $loaded (0, 1)
 }
 
 # The few rounds of one case vary too much, so a limit applies to those of all cases.
-for ([ qw(primary session), 0.7 ], [ qw(primary strict), 0.7 ], [ qw(replica session), 0.7 ], [ qw(replica strict), 0.08 ])
+for ([ qw(primary session), 0.7 ], [ qw(primary strict), 0.7 ],
+	[ qw(replica session), 0.7 ], [ qw(replica strict), 0.08 ])
 {
 	my ($node, $level, $limit) = @$_;
 	target("$level reads per second on the $node, over eventual", '>=', $limit, @{ $over_eventual{$node}{$level} });

@@ -56,7 +56,8 @@ sub scale
 	  if grep { !QuantaCgroup::limit_cpu($c, $_, 0.1) } 2 .. 9;
 	my @rounds = map { [ reads_per_second($c->conninfo($_), 3), reads_per_second($c->conninfo_routed(1), 24) ] } 2 .. 6;
 	QuantaCgroup::remove_all();
-	printf "replicas, a tenth of a core each: %d reads/s on one, %d on 8\n", median(map { $_->[0] } @rounds), median(map { $_->[1] } @rounds);
+	printf "replicas, a tenth of a core each: %d reads/s on one, %d on 8\n",
+	  median(map { $_->[0] } @rounds), median(map { $_->[1] } @rounds);
 	return target('reads per second on eight replicas, over one', '>=', 2.5, map { $_->[1] / $_->[0] } @rounds);
 }
 

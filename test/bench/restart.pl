@@ -12,7 +12,8 @@ use QuantaCluster;
 use QuantaRounds qw(setting);
 use Test::More;
 
-plan skip_all => 'psycopg2 is not installed' if !eval { QuantaCluster::run_ok('/usr/bin/python3', '-c', 'import psycopg2'); 1 };
+plan skip_all => 'psycopg2 is not installed'
+  if !eval { QuantaCluster::run_ok('/usr/bin/python3', '-c', 'import psycopg2'); 1 };
 
 my $rounds = setting(RUNS => 3, 1);
 my $clients = 4;

@@ -34,7 +34,8 @@ ok(!passes('<=', 2, @$_), 'so does a figure that was not measured') for [], [und
 for ([ full => undef, '21 4' ], [ short => undef, '7 4' ], [ short => 2, '2 2' ])
 {
 	local @ENV{qw(QUANTADB_BENCH_LENGTH QUANTADB_BENCH_RUNS)} = ($_->[0], $_->[1] // '');
-	is(setting(RUNS => 21, 7) . ' ' . setting(RUNS => 4), $_->[2], "the $_->[0] form " . ($_->[1] ? 'obeys the variable' : 'has its defaults'));
+	is(setting(RUNS => 21, 7) . ' ' . setting(RUNS => 4), $_->[2],
+		"the $_->[0] form " . ($_->[1] ? 'obeys the variable' : 'has its defaults'));
 }
 
 local $ENV{QUANTADB_BENCH_RUNS} = '3 rounds';

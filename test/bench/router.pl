@@ -24,7 +24,8 @@ my $seconds = setting(SECONDS => 1);
 my $pgbench = "$ENV{PG_BINDIR}/pgbench";
 
 # Ready links would add to the memory of the idle connections, by an amount that depends on how long those take to open.
-my $c = QuantaCluster->new_cluster(n => 3, quick => 1, conf => "max_connections = 1050\nshared_buffers = 64MB\nquantadb.router_ready_links = 0");
+my $c = QuantaCluster->new_cluster(n => 3, quick => 1,
+	conf => "max_connections = 1050\nshared_buffers = 64MB\nquantadb.router_ready_links = 0");
 my $dir = $c->{dir};
 $c->await_routers;
 QuantaBench::pgbench($c, 1, '-i', '-q', '-s', '2');
@@ -67,8 +68,10 @@ sub logins
 	my ($direct, $own, $other) = ($c->conninfo(1), $c->conninfo_routed(1), $c->conninfo_routed(2));
 	my $rates = rates([ qw(-C -t 30 -f), "$dir/empty.sql" ], direct => "$direct sslmode=disable", own => "$own sslmode=disable",
 		other => "$other sslmode=disable", direct_tls => "$direct sslmode=require", own_tls => "$own sslmode=require");
-	target('logins per second on the primary, over direct, both without TLS', '>=', 0.4, ratios(@$rates{qw(own direct)}));
-	target('logins per second on the primary, over direct, both with TLS', '>=', 0.5, ratios(@$rates{qw(own_tls direct_tls)}));
+	target('logins per second on the primary, over direct, both without TLS',
+		'>=', 0.4, ratios(@$rates{qw(own direct)}));
+	target('logins per second on the primary, over direct, both with TLS',
+		'>=', 0.5, ratios(@$rates{qw(own_tls direct_tls)}));
 	return target('logins per second on another member, over direct with TLS', '>=', 0.9, ratios(@$rates{qw(other direct_tls)}));
 }
 

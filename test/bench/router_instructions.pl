@@ -17,7 +17,9 @@ plan skip_all => 'PgBouncer is not installed' unless -x '/usr/sbin/pgbouncer';
 my $TRANSACTIONS = 300;
 
 # The most instructions and system calls over those with PgBouncer, by the value of quantadb.router_replay.
-my %limits = (on => { proxy => [ 1.45, 0.8 ], backend => [ 1.12, 1.15 ] }, off => { proxy => [ 1.1, 0.8 ], backend => [ 1.08, 1.1 ] });
+my %limits = (
+	on => { proxy => [ 1.45, 0.8 ], backend => [ 1.12, 1.15 ] },
+	off => { proxy => [ 1.1, 0.8 ], backend => [ 1.08, 1.1 ] });
 my $c = QuantaCluster->new_cluster(n => 1, conf => "autovacuum = off\nshared_buffers = 32MB\n");
 my $dir = $c->{dir};
 my $profiles = $ENV{QUANTADB_BENCH_PROFILES} || $dir;
@@ -65,12 +67,15 @@ sub measure
 	$id = 0;
 	run_block($session) for 1 .. $TRANSACTIONS;
 	my %counts = (proxy => collect($proxy, "$name.proxy"), backend => collect($backend, "$name.backend"));
-	printf "a block through %s: %d instructions and %.1f system calls in the %s\n", $name =~ tr/_/ /r, @{ $counts{$_} }, $_ for qw(proxy backend);
+	printf "a block through %s: %d instructions and %.1f system calls in the %s\n",
+	  $name =~ tr/_/ /r, @{ $counts{$_} }, $_ for qw(proxy backend);
 	return \%counts;
 }
 
 my $router = $c->sql(1, 'SELECT pid FROM quantadb_router');
-my %ours = map { $_ => measure("router_with_replay_$_", $router, QuantaSession->new($c, 1, 'quantadb.router_replay' => $_)) } qw(on off);
+my %ours = map {
+	$_ => measure("router_with_replay_$_", $router, QuantaSession->new($c, 1, 'quantadb.router_replay' => $_))
+} qw(on off);
 my $theirs = do {
 	local $c->node(1)->{router} = $port;
 	measure('PgBouncer', QuantaCluster::slurp("$dir/bouncer.pid") + 0, QuantaSession->new($c, 1));

@@ -54,7 +54,8 @@ for my $codec (qw(off lz4 zstd))
 		printf "compression %s, %d clients: %.0f tps, %.1f MB of WAL a replica, %.3f bytes on the wire per byte, streamer CPU %.2f s/GB\n",
 		  $codec, $clients, $tps, ($after[0] - $before[0]) / 2e6, $bytes,
 		  (cpu_ms(streamer()) - $cpu) / 1000 / (($after[0] - $before[0]) / 2e9);
-		target("$codec, bytes on the wire per byte", '<=', $most_bytes{$codec}, $bytes) if $most_bytes{$codec} && $clients == 4;
+		target("$codec, bytes on the wire per byte", '<=', $most_bytes{$codec}, $bytes)
+		  if $most_bytes{$codec} && $clients == 4;
 	}
 }
 printf "private memory of the streamer: %d kB (buffer %s)\n", private_kb(streamer()),

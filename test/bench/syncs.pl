@@ -55,7 +55,8 @@ for my $delay (@delays)
 		printf "syncs %d ms longer, %2d clients: %.0f commits/s; ratio to ANY 1 (*) %s, to asynchronous %s%s\n",
 		  $delay, $clients, median(@{ $rates->{ours} }), (map { summary(ratios(@$rates{ 'ours', $_ })) } qw(quorum async)),
 		  $rates->{late} ? ', to send_unflushed = off ' . summary(ratios(@$rates{qw(ours late)})) : '';
-		target("$clients clients, slow disk, over ANY 1 (*)", '>=', $least_over_quorum{$clients}, ratios(@$rates{qw(ours quorum)}))
+		target("$clients clients, slow disk, over ANY 1 (*)",
+			'>=', $least_over_quorum{$clients}, ratios(@$rates{qw(ours quorum)}))
 		  if $delay == 2 && $least_over_quorum{$clients};
 	}
 	for my $c (map { $_->{cluster} } $ours, $stock)

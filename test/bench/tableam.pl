@@ -224,8 +224,9 @@ if ($part{large})
 	}
 }
 
-my @speeds = ('read-write TPS', 'read-only TPS', 'COPY rows/s', 'sequential scan, rows/s', 'aggregate, rows/s', 'index lookups/s',
-	'sort of whole rows, rows/s', 'bulk UPDATE, rows/s', pairkeys(@cold), 'large read-write TPS');
+my @speeds = ('read-write TPS', 'read-only TPS', 'COPY rows/s', 'sequential scan, rows/s',
+	'aggregate, rows/s', 'index lookups/s', 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s',
+	pairkeys(@cold), 'large read-write TPS');
 
 # The name, the limit, and whether less is better.  A single speed varies by up to half, so the median of all
 # speeds has the closer limit.

@@ -18,6 +18,7 @@ for my $clients (split / /, $ENV{QUANTADB_BENCH_CLIENTS} || by_length('1 4 16', 
 	my $results = alternate($rounds, tls => sub { $tls->round($clients, $seconds) }, clear => sub { $clear->round($clients, $seconds) });
 	printf "%d clients, with TLS over without: commits per second %s, CPU time per commit %s\n", $clients,
 	  map { summary(ratios(@$results{qw(tls clear)}, $_)) } qw(rate cpu);
-	target("$clients clients, commits per second with TLS over without", '>=', 0.68, ratios(@$results{qw(tls clear)}, 'rate'));
+	target("$clients clients, commits per second with TLS over without",
+		'>=', 0.68, ratios(@$results{qw(tls clear)}, 'rate'));
 }
 done_testing();

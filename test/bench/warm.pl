@@ -22,7 +22,8 @@ my $WINDOW = 0.25;				# seconds over which throughput is counted
 
 # The first scrub would begin during the last rounds, and take its share of the reads.
 my $c = QuantaCluster->new(n => 3, quick => 1,
-	conf => 'shared_buffers = ' . int(1.25 * $hot_mb) . "MB\nautovacuum = off\nquantadb.warm_interval = 0\nquantadb.scrub_rate = 0");
+	conf => 'shared_buffers = ' . int(1.25 * $hot_mb)
+	  . "MB\nautovacuum = off\nquantadb.warm_interval = 0\nquantadb.scrub_rate = 0");
 $c->create_first;
 $c->sql(1, $_, timeout => 3600) for
   "CREATE TABLE items WITH (fillfactor = 10) AS SELECT id, repeat('x', 500) FROM generate_series(1, 8 * $hot_pages) id",

@@ -74,7 +74,8 @@ for my $name (sort keys %figures)
 	my @values = map { int } @{ $figures{$name} };
 	printf "%s: p50 %d, max %d (%s)\n", $name, median(@values), max(@values), "@values";
 }
-target($_, '<=', /fetched/ ? 1000 : 500, @{ $figures{$_} }) for grep { /^ms without writes, with a witness/ } sort keys %figures;
+target($_, '<=', /fetched/ ? 1000 : 500, @{ $figures{$_} })
+  for grep { /^ms without writes, with a witness/ } sort keys %figures;
 target('commits per second over three data nodes', '>=', 0.55,
 	ratios(map { $figures{"commits per second, $_"} } 'with a witness', 'three data nodes'));
 target('private memory of the witness in MB', '<=', 32, map { $_ / 1024 } @{ $figures{'kB of the witness, private'} });

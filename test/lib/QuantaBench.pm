@@ -17,7 +17,10 @@ my $bindir = $ENV{PG_BINDIR};
 sub lacks
 {
 	my ($what, @programs) = @_;
-	my $is_installed = sub { my ($name) = @_; return grep { -x } $name =~ m{/} ? $name : map { "$_/$name" } split /:/, $ENV{PATH} };
+	my $is_installed = sub {
+		my ($name) = @_;
+		return grep { -x } $name =~ m{/} ? $name : map { "$_/$name" } split /:/, $ENV{PATH};
+	};
 	my ($missing) = grep { !$is_installed->($_) } @programs or return 0;
 	Test::More->builder->skip("$what: $missing is not installed");
 	return 1;

@@ -74,7 +74,8 @@ fi
 # sudo would drop these.
 for name in "${!QUANTADB_BENCH_@}"; do clean_env+=("$name=${!name}"); done
 
-# The clients of a benchmark that dies end with its namespaces, and so cannot slow down the next one.  bash reaps orphans.
+# The clients of a benchmark that dies end with its namespaces, and so cannot slow down the next one.
+# bash reaps orphans.
 # shellcheck disable=SC2016 # it runs inside
 isolated=(unshare --net --ipc --pid --fork --kill-child --mount-proc bash -c 'ip link set lo up && "$@"; exit $?' bench)
 as_root "${isolated[@]}" true 2>/dev/null || isolated=()

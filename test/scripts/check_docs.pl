@@ -130,7 +130,8 @@ sub bad_citations
 {
 	my ($file, $code) = @_;
 	my @bad;
-	$code =~ s{(?<![\w/])(?=(?:proxy|backend)/\w)}{router/}g;	# the router's files are cited without their first directory
+	# The router's files are cited without their first directory.
+	$code =~ s{(?<![\w/])(?=(?:proxy|backend)/\w)}{router/}g;
 	while ($code =~ /\b(I\d+)\b|\bpostgres[.]md\s+(\d+)|\b(hazards? \d+)|\b((?:$ours)(?:\/\w+)+[.][ch])\b|(?<![\w-])([a-z]\w*[.]md)\b/g)
 	{
 		my ($rule, $number, $old, $name, $page) = ($1, $2, $3, $4, $5);
@@ -259,8 +260,10 @@ sub bad_alerts
 sub bad_metrics
 {
 	my ($code, $reference) = @_;
-	my @names = $code =~ /put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge"|counter"|histogram")(\w+)"/g;
-	return differences('metric', [ map { "quantadb_$_" } @names ], [ map { /`(\w+)`/g } $reference =~ /^[|] (`[^|]*)/gm ]);
+	my @names =
+	  $code =~ /put_(?:metric|one|family|states|histogram|stream)\(out,[^"()]*"(?!gauge"|counter"|histogram")(\w+)"/g;
+	return differences('metric', [ map { "quantadb_$_" } @names ],
+		[ map { /`(\w+)`/g } $reference =~ /^[|] (`[^|]*)/gm ]);
 }
 
 # Map PostgreSQL's macros and condition names to their SQLSTATEs.
@@ -286,7 +289,8 @@ sub raised_sqlstates
 	$c =~ s/(?:[=!]=\s*|\bcase\s+)ERRCODE_\w+|\bERRCODE_TO_CATEGORY\b|"\w{5}"\)\s*[=!]=//g;
 	$sql =~ s/--.*//g;
 	my @names = ($c =~ /\b(ERRCODE_\w+)/g, $sql =~ /\bRAISE\s+([a-z_]+)\b/g, $sql =~ /\bERRCODE\s*:?=\s*'([a-z_]+)'/g);
-	my @codes = ($c =~ /"((?:\d[0-9A-Z]|F0|HV|P0|XX|Q[A-Z])[0-9A-Z]{3})"/g, $sql =~ /\b(?:RAISE\s+SQLSTATE|ERRCODE\s*:?=)\s*'([0-9A-Z]{5})'/g);
+	my @codes = ($c =~ /"((?:\d[0-9A-Z]|F0|HV|P0|XX|Q[A-Z])[0-9A-Z]{3})"/g,
+		$sql =~ /\b(?:RAISE\s+SQLSTATE|ERRCODE\s*:?=)\s*'([0-9A-Z]{5})'/g);
 	push @names, 'raise_exception' if grep { !/\bERRCODE\b/ } $sql =~ /\bRAISE\s+((?:EXCEPTION\b|USING\b|')[^;]*)/g;
 	return @codes, map { $sqlstate->{$_} // $_ } @names;
 }
@@ -304,7 +308,8 @@ sub bad_messages
 	my ($strings, $page) = @_;
 	my @messages = map { /`([^`]+)`/g } $page =~ /^- ((?:`[^`]+`,?\s*)+):/gm;
 	return map { "no message \"$_\" in the code" }
-	  grep { my $pattern = join '.*', map { quotemeta } grep { length } split /[.]{3}/; $strings !~ /$pattern/ } @messages;
+	  grep { my $pattern = join '.*', map { quotemeta } grep { length } split /[.]{3}/; $strings !~ /$pattern/ }
+	  @messages;
 }
 
 sub bad_threads
@@ -390,7 +395,8 @@ my $strings = string_lines($c_with_headers, $current_sql);
 
 # These codes are raised by the engine, the router and PL/pgSQL.
 check_list('the reference has every SQLSTATE', 'docs/reference/errors.md',
-	sub { differences('SQLSTATE', \@raised, [ shift() =~ /^## (\w{5})$/gm ]) }, map { qr/^## $_$/m } qw(40003 QD002 42P16));
+	sub { differences('SQLSTATE', \@raised, [ shift() =~ /^## (\w{5})$/gm ]) },
+	map { qr/^## $_$/m } qw(40003 QD002 42P16));
 check_list('the reference quotes real messages', 'docs/reference/errors.md',
 	sub { bad_messages($strings, @_) }, qr/ too many(?= clients`)/);
 check_list('the reference has every metric under its full name', 'docs/reference/metrics.md',

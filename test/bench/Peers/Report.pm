@@ -136,7 +136,8 @@ sub replace_table
 	my ($path, $table) = @_;
 	my ($head) = $table =~ /^((?:\|[^|]*){2}\|)/;
 	my $text = QuantaCluster::slurp($path);
-	$text =~ s/^(\Q$head\E.*\n(?:\|.*\n)+)/same_selection("$1", $table)/me or die "\"$path\" has no table that begins with $head";
+	$text =~ s/^(\Q$head\E.*\n(?:\|.*\n)+)/same_selection("$1", $table)/me
+	  or die "\"$path\" has no table that begins with $head";
 	return store($path, $text);
 }
 

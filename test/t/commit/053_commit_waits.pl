@@ -117,7 +117,8 @@ my $orphan = launch("INSERT INTO u VALUES ('orphan')");
 $c->wait_for(sub { waiting() == 1 }, 30, 'a commit waits');
 my $reader = launch(q{DO $$ BEGIN SET application_name = reader;
 	WHILE NOT EXISTS (SELECT FROM u WHERE x = 'orphan') LOOP END LOOP; RAISE 'row is %', 'visible'; END $$});
-$c->sql_becomes($p, "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'reader'", 1, 'a reader looks for it');
+$c->sql_becomes($p, "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'reader'",
+	1, 'a reader looks for it');
 $c->kill_postmaster($p);
 ok(!finish($orphan), 'the commit was not reported as done');
 finish($reader);
