@@ -20,7 +20,8 @@ use Time::HiRes qw(sleep);
 
 sub import
 {
-	return if $ENV{QUANTADB_NET_INSIDE};
+	# "perl -c" calls this too, and the new process would run the script instead of only checking it.
+	return if $^C || $ENV{QUANTADB_NET_INSIDE};
 	if ($> != 0)
 	{
 		plan(skip_all => 'network namespaces need root: run make test as root to have this tested');
