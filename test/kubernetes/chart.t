@@ -161,7 +161,7 @@ is($full->{'ConfigMap/db-initdb'}{data}{'a.sql'}, "SELECT '{{ 1 }}';", 'scripts 
 is(selected($full, $full->{'PodMonitor/db'}{spec}{selector}), 'router server witness', 'all members are scraped');
 is($full->{'PrometheusRule/db'}{metadata}{labels}{release}, 'prometheus', 'the rules have the labels for Prometheus');
 is_deeply($full->{'PrometheusRule/db'}{spec}, LoadFile('packaging/monitoring/alerts.yml'),
-	'the alert rules are those of alerts.yml');
+	'the alert rules are those of alerts.yml') or diag "Copy packaging/monitoring/alerts.yml to $chart/files.";
 is_deeply([ map { join ' ', map { $_->{port} } @{ $_->{ports} // [] } } @{ $full->{'NetworkPolicy/db'}{spec}{ingress} } ],
 	[ '', '5432 9432 9433', '8432' ], 'only members may use the ports for Raft and replication');
 is(scalar @{ render(networkPolicy => { enabled => $true, clients => [] })->{'NetworkPolicy/db'}{spec}{ingress} }, 1, 'an empty list of clients admits none');

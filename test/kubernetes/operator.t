@@ -17,12 +17,12 @@ local $YAML::XS::Boolean = 'JSON::PP';
 
 sub slurp { my (@paths) = @_; local (@ARGV, $/) = @paths; return join '', <> }
 
-# Returns whether the command succeeded, and its output, after a failure with its messages.
+# Returns whether the command succeeded, and its output with its messages.
 sub attempt
 {
 	my ($command, $input) = @_;
-	my $ok = run($command, \($input // ''), \my $output, \my $messages);
-	return ($ok, $ok ? $output : $output . $messages);
+	my $ok = run($command, \($input // ''), '>&', \my $output);
+	return ($ok, $output);
 }
 
 sub helm
