@@ -26,6 +26,21 @@ sub fails_once
 	return;
 }
 
+# The worker that checks the databases reads these catalogs too.  It can bring the page back into the buffers before
+# the damage, or meet the damage before a client does.
+sub login_fails_once
+{
+	my ($i, $catalog) = @_;
+	my $file = damage($c, $i, $catalog, 0);
+	my $is_whole = sub { substr(read_page($file, 0), 8100, 6) ne 'damage' };
+	my $evict = "SELECT pg_prewarm('filler') FROM generate_series(1, 8)";
+	$c->wait_for(sub { ($c->sql_try($i, $evict))[2] =~ /FATAL: .*invalid page/ || $is_whole->() }, 60,
+		"n$i reads $catalog");
+	is(join('', ($c->sql_try($i, 'SELECT 1'))[ 1, 2 ]), 1, "n$i, $catalog: the next login succeeds");
+	ok($is_whole->(), "n$i, $catalog: the page is repaired");
+	return;
+}
+
 my $sum = 'SELECT sum(v) FROM t';
 my $lookup = 'SELECT v FROM t WHERE k = 7';
 for my $i (1, 2)
@@ -52,11 +67,7 @@ for my $i (1, 2)
 	evict($c, $i);
 	overwrite($file, 2 * 8192, 'a bad sector');
 	fails_once($i, $sum, qr/58030/, 2000, 'a failed read');
-	for my $catalog (qw(pg_authid pg_database))
-	{
-		damage($c, $i, $catalog, 0);
-		fails_once($i, 'SELECT 1', qr/FATAL: .*invalid page/, 1, $catalog);
-	}
+	login_fails_once($i, $_) for qw(pg_authid pg_database);
 	damage($c, $i, 't', 4);
 	is($c->sql($i, 'SELECT caught()'), -1, 'a function catches the error');
 	$c->sql_becomes($i, 'SELECT caught()', 2000, 'the page is repaired all the same');
