@@ -514,6 +514,14 @@ put_pool(StringInfo out, const QdbState *state)
 			routed(QDB_ROUTER_QUEUE_US) / 1e6);
 	put_one(out, "router_rebalanced_total", "counter", "Read-only sessions that the router moved to spread the load.",
 			routed(QDB_ROUTER_REBALANCED));
+	put_family(out, "router_auto_transactions_total", "counter", "Transactions of sessions with the route auto.");
+	put_sample(out, "router_auto_transactions_total", "kind", "replica_read", routed(QDB_ROUTER_REPLICA_READS));
+	put_sample(out, "router_auto_transactions_total", "kind", "primary_read", routed(QDB_ROUTER_PRIMARY_READS));
+	put_sample(out, "router_auto_transactions_total", "kind", "write", routed(QDB_ROUTER_PRIMARY_WRITES));
+	put_one(out, "router_auto_declined_total", "counter", "Requests that a replica got and left to the primary.",
+			routed(QDB_ROUTER_DECLINED));
+	put_one(out, "router_auto_handovers_total", "counter",
+			"Transaction blocks that began on a replica and continued on the primary.", routed(QDB_ROUTER_HANDOVERS));
 	put_family(out, "router_sessions", "gauge", "Sessions of this node's router that have a backend on each node.");
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{

@@ -105,6 +105,13 @@ qdb_list_prepared_statements(void)
 	return statements;
 }
 
+/* An entry begins with its name. */
+List *
+qdb_list_prepared_names(void)
+{
+	return list_entries("Prepared Queries");
+}
+
 bool
 qdb_has_other_search_path(const CachedPlanSource *source)
 {

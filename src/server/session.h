@@ -23,6 +23,7 @@ qdb_role_of_extra(const void *extra)
 
 /* The CachedPlanSource of each named prepared statement. */
 extern List *qdb_list_prepared_statements(void);
+extern List *qdb_list_prepared_names(void);
 
 /* Was the statement last analyzed under another search_path than the current one? */
 extern bool qdb_has_other_search_path(const CachedPlanSource *source);

@@ -31,6 +31,7 @@ const char *qdb_host_addresses = NULL;
 char	   *qdb_link_address = NULL;
 int			qdb_router_port = 9432;
 int			qdb_router_replica_port = 0;
+int			qdb_router_auto_port = 0;
 int			qdb_router_linger_ms = 120000;
 int			qdb_router_max_connections = 5000;
 int			qdb_router_max_memory_mb = 0;
@@ -390,13 +391,18 @@ static void
 define_router_settings(void)
 {
 	static const struct config_enum_entry routes[] = {
-		{"primary", QDB_ROUTE_PRIMARY, false}, {"replica", QDB_ROUTE_REPLICA, false}, {NULL, 0, false}
+		{"primary", QDB_ROUTE_PRIMARY, false}, {"replica", QDB_ROUTE_REPLICA, false},
+		{"auto", QDB_ROUTE_AUTO, false}, {NULL, 0, false}
 	};
 
 	DefineCustomIntVariable("quantadb.router_port", "Sets the TCP port of the router, which forwards client connections to the primary.", "0 disables the router.",
 							&qdb_router_port, 9432, 0, 65535, PGC_POSTMASTER, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_replica_port", "Sets a second TCP port of the router, on which the default route is a replica.", "0 disables this port.",
 							&qdb_router_replica_port, 0, 0, 65535, PGC_POSTMASTER, 0, NULL, NULL, NULL);
+	DefineCustomIntVariable("quantadb.router_auto_port",
+							"Sets a TCP port of the router on which the default route is auto.",
+							"0 disables this port.",
+							&qdb_router_auto_port, 0, 0, 65535, PGC_POSTMASTER, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("quantadb.link_address", "Sets the loopback address on which links to other clusters listen.", NULL,
 							   &qdb_link_address, "localhost", PGC_POSTMASTER, 0, check_link_address, NULL, NULL);
 	DefineCustomIntVariable("quantadb.router_linger", "Sets how long the router keeps its sessions while its own server is not running.", NULL,
@@ -445,7 +451,9 @@ define_router_settings(void)
 							   "pg_prewarm, pg_stat_statements, pg_visibility, pg_walinspect, pgaudit, pgcrypto, pgrowlocks, "
 							   "pgstattuple, refint, tablefunc, tcn, uuid-ossp",
 							   PGC_SUSET, GUC_LIST_INPUT, NULL, NULL, NULL);
-	DefineCustomEnumVariable("quantadb.route", "Selects whether the router connects this session to the primary or to a replica.", NULL,
+	DefineCustomEnumVariable("quantadb.route",
+							 "Selects whether the router connects this session to the primary, a replica or both.",
+							 NULL,
 							 &qdb_route, QDB_ROUTE_PRIMARY, routes, PGC_BACKEND, 0, check_route, NULL, NULL);
 	DefineCustomIntVariable("quantadb.switchover_grace", "Sets the maximum time that a switchover waits for transactions of routed sessions to finish.", NULL,
 							&qdb_switchover_grace_ms, 2000, 0, 5000, PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);

@@ -24,6 +24,7 @@ extern const char *qdb_host_addresses;	/* on a witness, the host server's
 extern char *qdb_link_address;
 extern int	qdb_router_port;	/* 0: no router */
 extern int	qdb_router_replica_port;	/* 0 if there is none */
+extern int	qdb_router_auto_port;	/* likewise */
 extern int	qdb_router_linger_ms;
 extern int	qdb_router_max_connections;
 extern int	qdb_router_max_memory_mb;	/* 0 for the default */
@@ -42,7 +43,8 @@ extern char *qdb_router_safe_libraries;
 typedef enum QdbRoute
 {
 	QDB_ROUTE_PRIMARY,
-	QDB_ROUTE_REPLICA
+	QDB_ROUTE_REPLICA,
+	QDB_ROUTE_AUTO
 } QdbRoute;
 
 extern int	qdb_route;			/* QdbRoute, per session */

@@ -35,6 +35,12 @@ typedef struct QdbReadTarget
 extern int	qdb_choose_replica(const QdbReadTarget *targets, uint32_t n, uint32_t avoided, uint32_t start);
 extern int	qdb_choose_rebalance_target(const QdbReadTarget *targets, uint32_t n);
 
+/*
+ * The same for a session that can use the primary instead.  That is better than a shunned replica, and if the router
+ * has a region, than a replica outside it.
+ */
+extern int	qdb_choose_nearby_replica(const QdbReadTarget *targets, uint32_t n, bool has_region, uint32_t start);
+
 /* "to" is the result of qdb_choose_rebalance_target. */
 extern bool qdb_should_rebalance(const QdbReadTarget *from, const QdbReadTarget *to);
 

@@ -288,9 +288,8 @@ qdb_has_statement(const char *text)
 	return *qdb_first_word(text) != '\0';
 }
 
-/* Ignores ASCII case, regardless of the locale. */
-static bool
-begins_with(const char *text, const char *letters)
+bool
+qdb_begins_with(const char *text, const char *letters)
 {
 	while (*letters != '\0' && (*text++ | 0x20) == *letters)
 		letters++;
@@ -301,7 +300,7 @@ bool
 qdb_opens_block(const char *text)
 {
 	text = qdb_first_word(text);
-	return begins_with(text, "begin") || begins_with(text, "start");
+	return qdb_begins_with(text, "begin") || qdb_begins_with(text, "start");
 }
 
 bool
@@ -309,7 +308,7 @@ qdb_may_commit_remotely(const char *text, char status)
 {
 	text = qdb_first_word(text);
 	if (status != 'I')
-		return begins_with(text, "commit") || begins_with(text, "end");
-	return begins_with(text, "insert") || begins_with(text, "update") || begins_with(text, "delete") ||
-		begins_with(text, "merge") || begins_with(text, "call");
+		return qdb_begins_with(text, "commit") || qdb_begins_with(text, "end");
+	return qdb_begins_with(text, "insert") || qdb_begins_with(text, "update") || qdb_begins_with(text, "delete") ||
+		qdb_begins_with(text, "merge") || qdb_begins_with(text, "call");
 }

@@ -135,6 +135,9 @@ extern bool qdb_request_awaits_nothing(const QdbClientRequest *request);
 /* Skips white space, semicolons and comments. */
 extern const char *qdb_first_word(const char *text);
 
+/* "letters" is in lower case.  Ignores ASCII case in the text, regardless of the locale. */
+extern bool qdb_begins_with(const char *text, const char *letters);
+
 /* Does the SQL text contain anything but white space, semicolons and comments? */
 extern bool qdb_has_statement(const char *text);
 

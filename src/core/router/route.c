@@ -166,6 +166,31 @@ walk_parting(QdbWalker *w, QdbParting *parting)
 	qdb_walk_i64(w, &parting->time);
 }
 
+static void
+walk_reading(QdbWalker *w, QdbReading *reading)
+{
+	walk_commit(w, &reading->position);
+	qdb_walk_bool(w, &reading->confirmed);
+	qdb_walk_i64(w, &reading->start);
+	qdb_walk_u8(w, &reading->access);
+	qdb_walk_bool(w, &reading->has_queried);
+	walk_sized(w, &reading->relations);
+	w->bad |= reading->access > QDB_ACCESS_READ_WRITE || reading->relations.length % sizeof(uint32_t) != 0;
+}
+
+static void
+walk_turn(QdbWalker *w, QdbTurn *turn)
+{
+	qdb_walk_u8(w, &turn->kind);
+	qdb_walk_bool(w, &turn->lacks_statements);
+	walk_commit(w, &turn->floor);
+	qdb_walk_bool(w, &turn->drops_statements);
+	walk_sized(w, &turn->settings);
+	qdb_walk_u8(w, &turn->status);
+	walk_reading(w, &turn->reading);
+	w->bad |= turn->kind > QDB_TURN_WAIT;
+}
+
 static bool
 is_signature(QdbBytes bytes)
 {
@@ -268,6 +293,15 @@ walk_note(QdbWalker *w, void *fields)
 			break;
 		case QDB_NOTE_PARTING:
 			walk_parting(w, &note->parting);
+			break;
+		case QDB_NOTE_POSITION:
+			walk_commit(w, &note->position);
+			break;
+		case QDB_NOTE_READING:
+			walk_reading(w, &note->reading);
+			break;
+		case QDB_NOTE_TURN:
+			walk_turn(w, &note->turn);
 			break;
 		default:
 			w->bad = true;

@@ -28,6 +28,7 @@
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
 #define QDB_ROUTE_VERSION3		"quantadb-router-3"
 #define QDB_FEATURE_SUPPLY		"s" /* accepted with the note SUPPLY */
+#define QDB_FEATURE_SPLIT	"a"		/* for the route auto; accepted with the note POSITION */
 
 /*
  * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
@@ -183,6 +184,7 @@ typedef enum QdbOutcome
 #define QDB_SUPPLY_PREPARE		'Q' /* the body is the text of the PREPARE */
 #define QDB_SUPPLY_UNNAMED		'U' /* has a signature as its shape; a Parse
 									 * follows, and gets no ParseComplete */
+#define QDB_SUPPLY_TURN		'T'	/* the body is a TURN note */
 #define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
 #define QDB_SUPPLY_NO_MORE		'.'
 
@@ -242,6 +244,47 @@ typedef struct QdbParting
 	int64_t		time;			/* a TimestampTz; see qdb_unpack_settings() */
 } QdbParting;
 
+/* The access mode that the BEGIN of a block has named. */
+typedef enum QdbAccess
+{
+	QDB_ACCESS_DEFAULT,
+	QDB_ACCESS_READ_ONLY,
+	QDB_ACCESS_READ_WRITE
+} QdbAccess;
+
+/* With this, a replica vouches for its response.  In a block, it is all that the primary needs to continue. */
+typedef struct QdbReading
+{
+	QdbCommitEnd position;		/* of replay, while the block had its locks */
+	bool		confirmed;		/* a failover can undo nothing that was read */
+	int64_t		start;			/* of the block, as now() returns it */
+	uint8_t		access;			/* QdbAccess */
+	bool		has_queried;
+	QdbBytes	relations;		/* OIDs, in the byte order of the machine */
+} QdbReading;
+
+typedef enum QdbTurnKind
+{
+	QDB_TURN_REST,				/* the session's other backend takes over */
+	QDB_TURN_RESUME,			/* this one does, with the next request */
+	QDB_TURN_WAIT				/* it keeps its turn, and only has a new floor */
+} QdbTurnKind;
+
+typedef struct QdbTurn
+{
+	uint8_t		kind;			/* QdbTurnKind */
+	bool		lacks_statements;
+
+	/* For a replica. */
+	QdbCommitEnd floor;			/* to be replayed before the next request */
+	bool		drops_statements;
+	QdbBytes	settings;		/* empty if they have not changed */
+
+	/* For the primary. */
+	uint8_t		status;			/* the client's last transaction status */
+	QdbReading	reading;		/* the last one, or zero */
+} QdbTurn;
+
 typedef enum QdbNoteKind
 {
 	/* from the router */
@@ -278,6 +321,11 @@ typedef enum QdbNoteKind
 	QDB_NOTE_PARTING,			/* from the backend: in response to Sync and
 								 * Flush; from the router: the same note, before
 								 * RESTORE */
+
+	/* QDB_FEATURE_SPLIT */
+	QDB_NOTE_POSITION,			/* from the backend: before WELCOME, and on the primary after a request */
+	QDB_NOTE_READING,			/* from the backend on a replica: at the end of a request */
+	QDB_NOTE_TURN,				/* from the router: in an item */
 
 	/* QDB_FEATURE_SUPPLY, all from the backend */
 	QDB_NOTE_SUPPLY = 27,		/* before WELCOME */
@@ -346,6 +394,9 @@ typedef struct QdbNote
 		QdbAnnouncement announcement;
 		uint32_t	database;	/* OID */
 		QdbParting	parting;
+		QdbCommitEnd position;	/* has all acknowledged commits; zero from a replica */
+		QdbReading	reading;
+		QdbTurn		turn;
 		bool		replayed;	/* if false, the backend exits */
 		struct
 		{

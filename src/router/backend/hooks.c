@@ -83,6 +83,8 @@ executor_start(QueryDesc *query, int eflags)
 {
 	qdb_check_kept_cancel();
 	qdb_check_lost_transaction();
+	if (qdb_is_reader)
+		qdb_check_reader_query(query->plannedstmt);
 	qdb_become_busy();
 	qdb_forbid_resend_now();
 	qdb_pin_starting_query(query);
@@ -92,6 +94,8 @@ executor_start(QueryDesc *query, int eflags)
 	next_start(query, eflags);
 	if ((eflags & EXEC_FLAG_EXPLAIN_ONLY) == 0)
 		qdb_tell_distributed(after_executor_start, query->plannedstmt);
+	if (qdb_is_reader)
+		qdb_check_reader_workers(query->plannedstmt);
 	qdb_tell_replay(after_executor_start, query);
 	if (signals)
 		qdb_redirect_signals(query->planstate);
@@ -272,6 +276,8 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	CommandTag	tag = CreateCommandTag(pstmt->utilityStmt);
 	NodeTag		kind = nodeTag(pstmt->utilityStmt);
 
+	if (qdb_is_reader)
+		pstmt = qdb_check_reader_utility(pstmt, top_level);
 	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt, top_level);
 	qdb_supply_before_utility(pstmt->utilityStmt);
@@ -335,6 +341,8 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
 	qdb_check_lost_transaction();
+	if (qdb_is_reader)
+		qdb_check_reader_function(object_id);
 	object_id = resolve_alias(object_id);
 	notifies |= object_id == F_PG_NOTIFY;
 	signals |= qdb_is_signal_function(object_id);
@@ -450,6 +458,7 @@ qdb_install_routed(void)
 	qdb_wrap_login(QDB_LAYER_ROUTER, authenticated, &next_authentication);
 	qdb_watch_output();
 	qdb_install_carry_barrier();
+	qdb_watch_commits();
 }
 
 void
@@ -460,4 +469,5 @@ qdb_routed_shmem(bool starts)
 	qdb_window_shmem(starts);
 	qdb_queue_shmem(starts);
 	qdb_reasons_shmem(starts);
+	qdb_commits_shmem(starts);
 }

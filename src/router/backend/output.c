@@ -88,6 +88,7 @@ send_welcome(void)
 	if (!hello->resumes)
 	{
 		qdb_report_connection_limits();
+		qdb_accept_split();
 		qdb_put_note(NULL, &note);
 		return;
 	}
@@ -97,6 +98,7 @@ send_welcome(void)
 	qdb_check_history();
 	if (hello->doubt.link.id != 0)
 		note.welcome.outcome = qdb_find_receipt(&hello->doubt, &note.welcome.answer);
+	qdb_accept_split();
 	qdb_begin_keeping_cancel();
 	qdb_put_note(NULL, &note);
 	pq_flush();
@@ -117,6 +119,8 @@ send_welcome(void)
 	if (parting_note.kind == QDB_NOTE_PARTING)
 		qdb_restore_parting(&parting_note.parting);
 	qdb_find_lost_values();
+	if (qdb_is_reader)
+		qdb_choose_read_level();
 	CommitTransactionCommand();
 	if (carry_note.kind == QDB_NOTE_CARRY)
 		qdb_restore_carried(&carry_note);
@@ -201,6 +205,10 @@ end_request(char status)
 	if (idle && qdb_phase == QDB_PHASE_SERVING)
 		qdb_report_parting();
 	qdb_tell_distributed(after_request, status);
+	if (qdb_is_reader)
+		qdb_report_reading(status);
+	else if (qdb_session_splits)
+		qdb_report_position();
 	qdb_report_session_state(idle);
 	qdb_report_client_check();
 	qdb_report_transcript(status);

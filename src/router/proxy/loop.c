@@ -55,6 +55,8 @@ end_for_shutdown(QdbSession *session)
 static void
 withdraw_session(QdbSession *session)
 {
+	if (session->split != NULL)
+		qdb_end_split(session);
 	qdb_stop_parting(session);
 	qdb_leave_pool_queue(session);
 	qdb_leave_line(session);
@@ -94,6 +96,8 @@ free_session(QdbSession *session)
 		pfree(session->search.last_failure);
 	if (session->forwarded != NULL)
 		pfree(session->forwarded);
+	if (session->split != NULL)
+		pfree(session->split);
 	explicit_bzero(session, sizeof(*session));
 	pfree(session);
 }
@@ -163,6 +167,8 @@ advance_session(QdbSession *session)
 	if (session->replicates && session->link.stage == QDB_LINK_UP)
 		qdb_relay_replication(session);
 	qdb_drive_rebalance(session);
+	if (session->split != NULL)
+		qdb_drive_split(session);
 	qdb_relay_answers(session);
 	qdb_drive_parting(session);
 	if (retiring && session->stage == QDB_CLIENT_SERVED && session->state.status == 'I' && !session->request.open)
@@ -203,7 +209,7 @@ serve(QdbSocket *socket, uint32 events)
 	if (socket == &session->client && session->stage <= QDB_CLIENT_HANDSHAKE)
 		qdb_process_startup(session);
 	else if ((socket->events & EPOLLIN) != 0 && (events != EPOLLOUT || socket->wants_write) &&
-			 (socket == &session->client || session->link.stage != QDB_LINK_HANDSHAKE))
+			 (socket != &session->link.socket || session->link.stage != QDB_LINK_HANDSHAKE))
 		qdb_socket_read(socket);
 	advance_session(session);
 }
@@ -473,6 +479,7 @@ static const QdbRouterSteps steps = {
 	.open_link = qdb_open_link,
 	.lose_link = qdb_lose_link,
 	.give_up_queue = qdb_give_up_queue,
+	.close_replica = qdb_close_replica,
 	.withdraw = withdraw_session,
 	.cancel_by_key = qdb_cancel_by_key,
 	.obey_hold = qdb_obey_hold,

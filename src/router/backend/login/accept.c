@@ -181,6 +181,12 @@ take_parameters(Port *port, QdbBytes parameters)
 
 	/* The router of a cluster link is not trusted with a PARTING note. */
 	qdb_router_has_version3 = name != NULL && strcmp(name, QDB_ROUTE_VERSION3) == 0 && qdb_caller_token == 0;
+
+	/* The route can be the default of a port, so the client may not have named it. */
+	qdb_session_splits = qdb_router_has_version3 && qdb_router_supplies &&
+		memchr(parameters.data, QDB_FEATURE_SPLIT[0], parameters.length) != NULL;
+	if (qdb_session_splits)
+		port->guc_options = lappend(lappend(port->guc_options, pstrdup("quantadb.route")), pstrdup("auto"));
 }
 
 /*

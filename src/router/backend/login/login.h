@@ -10,8 +10,7 @@
 
 #include "core/router/feed.h"
 #include "net/tls.h"
-#include "router/backend/pool/parting.h"
-#include "router/backend/replay/replay.h"
+#include "router/backend/split/split.h"
 
 /* ---- accept.c ---- */
 extern void qdb_accept_router(Port *port);

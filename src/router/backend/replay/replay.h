@@ -15,6 +15,12 @@
 extern void qdb_replay_begin_block(void);
 extern void qdb_start_replay(uint32 nrequests);
 extern void qdb_report_transcript(char status);
+extern void qdb_set_transaction_start(TimestampTz start);
+
+/* ---- replayable.c ---- */
+
+extern bool qdb_is_plain_read(const PlannedStmt *plan);
+extern bool qdb_has_open_cursor(void);
 
 /* ---- changes.c: its callback does nothing unless qdb_replay is set ---- */
 extern void qdb_watch_changes(void);
@@ -37,7 +43,6 @@ extern void qdb_leave_queue(void);
 /* The rest is for this directory only.  Others reach it through qdb_replay. */
 
 /* ---- replayable.c ---- */
-extern bool qdb_is_plain_read(const PlannedStmt *plan);
 extern bool qdb_is_plain_command(const Node *node);
 extern bool qdb_is_plain_function(Oid function);
 extern void qdb_check_query_replay(const PlannedStmt *plan);
@@ -47,7 +52,6 @@ extern void qdb_check_utility_replay(const Node *node, bool top_level);
 extern void qdb_check_function_replay(Oid function);
 extern bool qdb_has_unlogged_lock(void);
 extern void qdb_reset_replayable(void);
-extern bool qdb_has_open_cursor(void);
 
 /* ---- changes.c ---- */
 extern int	qdb_observe_changes(const EState *estate);

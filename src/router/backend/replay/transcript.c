@@ -291,8 +291,8 @@ summarize_start_of_request(void)
 /* ---- recording ---- */
 
 /* PostgreSQL can set the time that now() returns, but expects to do so only in a parallel worker. */
-static void
-set_transaction_start(TimestampTz start)
+void
+qdb_set_transaction_start(TimestampTz start)
 {
 	ParallelWorkerNumber = 0;
 	SetParallelStartTimestamps(start, GetCurrentStatementStartTimestamp());
@@ -527,7 +527,7 @@ qdb_replay_begin_block(void)
 	if (remaining > 0)
 	{
 		in_block = true;
-		set_transaction_start(original.transcript.start);
+		qdb_set_transaction_start(original.transcript.start);
 	}
 	else if (qdb_router_replay && qdb_router_resend)
 	{

@@ -104,9 +104,8 @@ pin_if_unlogged(Oid relation)
 	ReleaseSysCache(tuple);
 }
 
-/* Returns the OIDs of all relations that this backend has locked, and possibly of some that it has unlocked since. */
-static List *
-list_locked_relations(void)
+List *
+qdb_list_locked_relations(void)
 {
 	List	   *relations = NIL;
 
@@ -136,6 +135,15 @@ list_locked_relations(void)
 	return relations;
 }
 
+/* The relation may be unlocked, so it must not be opened.  Only its lock ID is read. */
+bool
+qdb_holds_lock(Oid relation, LOCKMODE mode, bool or_stronger)
+{
+	RelationData data = {.rd_lockInfo.lockRelId = {.relId = relation,.dbId = MyDatabaseId}};
+
+	return CheckRelationLockedByMe(&data, mode, or_stronger);
+}
+
 /*
  * A plan does not list a sequence whose name is computed at run time, or that of an identity column.
  * Every use of a sequence takes a RowExclusiveLock until the end of the transaction, so check the locks.
@@ -145,15 +153,9 @@ pin_locked_sequences(void)
 {
 	ListCell   *cell;
 
-	foreach(cell, list_locked_relations())
+	foreach(cell, qdb_list_locked_relations())
 	{
-		/*
-		 * The relation may be unlocked, so it must not be opened.  Only its
-		 * lock ID is read.
-		 */
-		RelationData relation = {.rd_lockInfo.lockRelId = {.relId = lfirst_oid(cell),.dbId = MyDatabaseId}};
-
-		if (CheckRelationLockedByMe(&relation, RowExclusiveLock, false))
+		if (qdb_holds_lock(lfirst_oid(cell), RowExclusiveLock, false))
 			pin_if_unlogged(lfirst_oid(cell));
 	}
 }

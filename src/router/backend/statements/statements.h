@@ -40,6 +40,10 @@ extern bool qdb_router_supplies;
 
 extern void qdb_receive_supply(uint32 nprepared);
 
+/* For a session with the route auto, which gets items from its login on.  Errors in take_turn are FATAL. */
+extern void qdb_expect_turns(void (*take_turn) (QdbBytes note));
+extern void qdb_renew_supply(bool drops, bool lacks);
+
 /* Would the next move have to prepare some statements at once, which can fail? */
 extern bool qdb_move_prepares_statements(void);
 extern void qdb_report_client_check(void);

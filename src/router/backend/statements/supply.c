@@ -20,6 +20,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "server/prepared.h"
+#include "server/session.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
@@ -58,6 +59,7 @@ static bool quiet = false;		/* a statement is being parsed again */
 static bool checks_client = false;	/* as last reported */
 static size_t asking_cost = 0;
 static HTAB *accepted = NULL;	/* names */
+static void (*on_turn) (QdbBytes note) = NULL;
 
 /* An error or a cancel request would leave the link in the middle of an exchange. */
 static Work
@@ -117,22 +119,30 @@ is_accepted(const char *name)
 	return accepted != NULL && hash_search(accepted, name, HASH_FIND, NULL) != NULL;
 }
 
+/* Returns false if the name had been accepted before. */
+static bool
+accept_name(const char *name)
+{
+	HASHCTL		control = {.keysize = NAMEDATALEN,.entrysize = NAMEDATALEN};
+	bool		found;
+
+	if (accepted == NULL)
+		accepted = hash_create("quantadb supplied statements", 32, &control, HASH_ELEM | HASH_STRINGS);
+	(void) hash_search(accepted, name, HASH_ENTER, &found);
+	return !found;
+}
+
 /* Returns true if the statement is an EXECUTE, which is not analyzed again.  A login trigger may have used the name. */
 static bool
 accept_statement(const SupplyItem *item)
 {
-	HASHCTL		control = {.keysize = NAMEDATALEN,.entrysize = NAMEDATALEN};
 	bool		from_sql = item->kind == QDB_SUPPLY_PREPARE;
 	Work		work = begin_work();
 	QdbShaped	statement;
-	bool		found;
 	bool		executes = false;
 
 	qdb_read_shape(item->shape, item->body, from_sql, &statement);
-	if (accepted == NULL)
-		accepted = hash_create("quantadb supplied statements", 32, &control, HASH_ELEM | HASH_STRINGS);
-	(void) hash_search(accepted, statement.name, HASH_ENTER, &found);
-	if (!found && FetchPreparedStatement(statement.name, false) == NULL)
+	if (accept_name(statement.name) && FetchPreparedStatement(statement.name, false) == NULL)
 	{
 		StorePreparedStatement(statement.name, statement.source, from_sql);
 		FetchPreparedStatement(statement.name, true)->prepare_time = statement.prepare_time;
@@ -243,6 +253,32 @@ qdb_report_client_check(void)
 	qdb_send_note_now(&note);
 }
 
+/* ---- turns ---- */
+
+void
+qdb_expect_turns(void (*take_turn) (QdbBytes note))
+{
+	on_turn = take_turn;
+	active = true;
+}
+
+/* The other backend may have prepared a statement under a name that was closed here, so the names are free again. */
+void
+qdb_renew_supply(bool drops, bool lacks)
+{
+	ListCell   *cell;
+
+	if (drops)
+		DropAllPreparedStatements();
+	hash_destroy(accepted);
+	accepted = NULL;
+	foreach(cell, qdb_list_prepared_names())
+	{
+		(void) accept_name(lfirst(cell));
+	}
+	incomplete = lacks;
+}
+
 /* ---- messages ---- */
 
 /* Returns true if the Close was the router's. */
@@ -262,6 +298,12 @@ receive_after_close(void)
 	{
 		qdb_expect_unnamed(item.shape);
 		work.quiet = true;		/* until the end of the Parse that follows */
+	}
+	else if (item.kind == QDB_SUPPLY_TURN && on_turn != NULL)
+	{
+		/* A transaction returns to the context in which it began, and can outlast this call. */
+		MemoryContextSwitchTo(work.outer);
+		on_turn(item.body);
 	}
 	else if (item.kind != 0 && incomplete && accept_statement(&item))
 		ask_router("");

@@ -204,11 +204,13 @@ send_hello(QdbSession *session)
 	qdb_buffer_add(&parameters, session->parameters.data, session->parameters.length);
 	qdb_buffer_add(&parameters, QDB_ROUTE_VERSION3, sizeof(QDB_ROUTE_VERSION3));
 	qdb_buffer_add(&parameters, QDB_FEATURE_SUPPLY, 1);
+	if (session->split != NULL)
+		qdb_buffer_add(&parameters, QDB_FEATURE_SPLIT, 1);
 	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
 	hello->ticket = session->state.ticket;
-	hello->former = session->state.former;
+	hello->former = qdb_is_away(session) ? 0 : session->state.former;
 	hello->committed = session->state.committed;
 	if (!session->read_only)
 		hello->doubt = session->relay.doubt;
@@ -216,7 +218,7 @@ send_hello(QdbSession *session)
 	pack_chain(tls, &chain);
 	hello->client_chain = qdb_buffer_bytes(&chain);
 	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
-	hello->seen = session->state.seen;
+	hello->seen = qdb_is_away(session) ? qdb_position_for_replica(session) : session->state.seen;
 	hello->caller = session->caller;
 	qdb_buffer_add_note(&link->socket.out, &note);
 	qdb_buffer_clear(&chain);
@@ -253,7 +255,7 @@ handle_login_note(QdbSession *session, QdbBytes body)
 
 	if (!qdb_note_decode(body.data, body.length, &note) ||
 		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_SUPPLY &&
-		 note.kind != QDB_NOTE_WELCOME))
+		 note.kind != QDB_NOTE_POSITION && note.kind != QDB_NOTE_WELCOME))
 		qdb_fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 	{
@@ -268,6 +270,13 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		link->version3 = true;
 		link->database = note.database;
 	}
+	else if (note.kind == QDB_NOTE_POSITION)
+	{
+		link->splits = link->supply.active = true;
+		qdb_take_position_note(session, note.position);
+	}
+	else if (qdb_is_away(session) && !link->splits)
+		qdb_fail_link(session, "The replica runs an older version of QuantaDB.");
 	else if (!link->version3 && session->departure.note.length > 0 && session->read_only &&
 			 qdb_router_state.routes[Max(qdb_member_slot(link->member), 0)].replica)
 		qdb_fail_link(session, "The replica runs an older version of QuantaDB.");
@@ -279,7 +288,8 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		link->announced = false;
 		link->requests_done = 0;
 		link->position = note.welcome.position;
-		session->state.former = link->name.id;
+		if (!qdb_is_away(session))
+			session->state.former = link->name.id;
 		session->search.tries = 0;
 		if (session->stage == QDB_CLIENT_SERVED)
 			qdb_resume_session(session, note.welcome.outcome, note.welcome.answer);

@@ -22,7 +22,7 @@ typedef struct RouterPort
 {
 	const char *setting;
 	const int  *number;
-	bool		read_only;		/* the default route is a replica */
+	QdbRoute	route;			/* the default */
 	bool		complete;		/* listening on all addresses */
 	int			n;
 	int			fds[MAX_LISTENERS];
@@ -31,8 +31,9 @@ typedef struct RouterPort
 } RouterPort;
 
 static RouterPort ports[] = {
-	{"quantadb.router_port", &qdb_router_port, false},
-	{"quantadb.router_replica_port", &qdb_router_replica_port, true}
+	{"quantadb.router_port", &qdb_router_port, QDB_ROUTE_PRIMARY},
+	{"quantadb.router_replica_port", &qdb_router_replica_port, QDB_ROUTE_REPLICA},
+	{"quantadb.router_auto_port", &qdb_router_auto_port, QDB_ROUTE_AUTO}
 };
 
 /*
@@ -104,7 +105,7 @@ hash_address(const struct sockaddr_storage *address)
 }
 
 static void
-accept_client(QdbSocket *listener, bool read_only)
+accept_client(QdbSocket *listener, QdbRoute route)
 {
 	struct sockaddr_storage address;
 	socklen_t	length = sizeof(address);
@@ -123,7 +124,7 @@ accept_client(QdbSocket *listener, bool read_only)
 	session = qdb_new_session();
 	session->address = address;
 	session->login.address_hash = hash_address(&address);
-	session->read_only = read_only;
+	session->login.route = route;
 	if (qdb_cluster_link != NULL)
 		session->caller = qdb_current_caller();
 	qdb_socket_open(&session->client, fd, session);
@@ -197,7 +198,7 @@ qdb_router_port_event(QdbSocket *socket)
 		for (int j = 0; j < ports[i].n; j++)
 		{
 			if (socket == &ports[i].sockets[j])
-				accept_client(socket, ports[i].read_only);
+				accept_client(socket, ports[i].route);
 		}
 	}
 }

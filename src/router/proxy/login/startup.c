@@ -110,7 +110,15 @@ has_foreign_space(const char *word, const char *setting)
 	return found != NULL && found > word && IS_HIGHBIT_SET(found[-1]);
 }
 
-/* The backend validates the value; we only look for "replica".  Returns false if the option is garbled. */
+/* The backend validates the value. */
+static QdbRoute
+read_route(const char *value)
+{
+	return pg_strcasecmp(value, "replica") == 0 ? QDB_ROUTE_REPLICA :
+		pg_strcasecmp(value, "auto") == 0 ? QDB_ROUTE_AUTO : QDB_ROUTE_PRIMARY;
+}
+
+/* Returns false if the option is garbled. */
 static bool
 read_options(QdbSession *session, const char *options)
 {
@@ -125,7 +133,7 @@ read_options(QdbSession *session, const char *options)
 		const char *word = words[i] + (strncmp(words[i], "-c", 2) == 0 || strncmp(words[i], "--", 2) == 0 ? 2 : 0);
 
 		if (pg_strncasecmp(word, setting, strlen(setting)) == 0)
-			session->read_only = pg_strcasecmp(word + strlen(setting), "replica") == 0;
+			session->login.route = read_route(word + strlen(setting));
 		ok = ok && !has_foreign_space(word, setting);
 		pfree(words[i]);
 	}
@@ -162,7 +170,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	uint32		nunknown = 0;
 	const char *replication = "false";
 	bool		garbled = false;
-	bool		on_replica_port = session->read_only;
+	bool		on_replica_port = session->login.route == QDB_ROUTE_REPLICA;
 	const char *name;
 	const char *value;
 
@@ -180,8 +188,9 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 		if (strcmp(name, "options") == 0)
 			garbled = !read_options(session, value);
 		else if (pg_strcasecmp(name, "quantadb.route") == 0)
-			session->read_only = pg_strcasecmp(value, "replica") == 0;
+			session->login.route = read_route(value);
 	}
+	session->read_only = session->login.route == QDB_ROUTE_REPLICA;
 	if (!parse_bool(replication, &session->replicates))
 		session->replicates = true;
 	if (session->replicates)
@@ -202,6 +211,8 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 	else if (qdb_check_max_connections(session))
 	{
 		session->login.names_hash = qdb_hash_names(session);
+		if (session->login.route == QDB_ROUTE_AUTO && qdb_cluster_link == NULL)
+			qdb_begin_split(session);
 		negotiate_version(session, version, &unknown, nunknown);
 		session->stage = QDB_CLIENT_LOGIN;
 	}

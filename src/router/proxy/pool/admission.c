@@ -39,7 +39,7 @@ has_room(const QdbServer *server, QdbNeed need)
 	return qdb_may_start_link(&starts, need);
 }
 
-/* Idle sessions and rebalanced ones move so few at a time that they need no turn. */
+/* Idle and rebalanced sessions move so few at a time that they need no turn.  One that is away must not wait. */
 bool
 qdb_take_turn(QdbSession *session, uint64 member)
 {
@@ -48,7 +48,7 @@ qdb_take_turn(QdbSession *session, uint64 member)
 	QdbNeed		need = qdb_need_of(session);
 
 	if (need == QDB_NEED_NONE || session->departure.parked != NULL || qdb_pool_paces(session) ||
-		(session == called && has_room(server, need)))
+		qdb_is_away(session) || (session == called && has_room(server, need)))
 		return true;
 	place->server = server;
 	place->claim.need = need;

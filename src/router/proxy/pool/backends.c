@@ -197,6 +197,8 @@ release_backend(QdbSession *session, const QdbParting *parting)
 void
 qdb_begin_release(QdbSession *session)
 {
+	if (session->split != NULL)
+		qdb_steps->close_replica(session);
 	qdb_begin_parting(session, QDB_PURPOSE_RELEASE, release_backend);
 }
 

@@ -64,6 +64,8 @@ extern int	qdb_pick_replica(const QdbSession *session);
 
 /* Not called if the session has to wait for its turn, because it then picks again. */
 extern void qdb_use_pick(QdbSession *session, int slot);
+/* Should a session with the route auto give up its backend on this replica?  Rarely true, and then only once. */
+extern bool qdb_has_better_replica(int slot);
 extern void qdb_rebalance_sessions(void);
 extern void qdb_drive_rebalance(QdbSession *session);
 

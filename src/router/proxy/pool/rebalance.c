@@ -35,7 +35,7 @@ describe_members(QdbReadTarget *targets)
 		target->shunned = qdb_router_now_us < server->shunned_until_us;
 		target->settled = target->replica && qdb_router_now_us - server->replica_since_us >= QDB_SETTLE_US;
 		target->full = !qdb_pool_admits(&pool, false);
-		target->readers = server->counts[QDB_CLASS_READER];
+		target->readers = server->counts[QDB_CLASS_READER] + server->nsplit;
 	}
 }
 
@@ -45,6 +45,13 @@ gives_up_on_replicas(const QdbSession *session)
 	const QdbState *state = &qdb_router_state.state;
 
 	return session->search.leaves >= QDB_MAX_LEAVES && !state->seat_released && qdb_current_grant(state) != NULL;
+}
+
+static int
+choose_nearby(const QdbReadTarget *targets)
+{
+	return qdb_choose_nearby_replica(targets, qdb_router_state.state.nmembers,
+									 qdb_region != NULL && qdb_region[0] != '\0', next_slot);
 }
 
 int
@@ -58,7 +65,24 @@ qdb_pick_replica(const QdbSession *session)
 	if (gives_up_on_replicas(session))
 		return -1;
 	describe_members(targets);
+	if (session->split != NULL)
+		return choose_nearby(targets);
 	return qdb_choose_replica(targets, state->nmembers, session->search.avoided, next_slot);
+}
+
+bool
+qdb_has_better_replica(int slot)
+{
+	static int64 next_us = 0;
+	QdbReadTarget targets[QDB_MAX_MEMBERS];
+	int			to;
+
+	if (!qdb_router_rebalance || qdb_router_now_us < next_us)
+		return false;
+	next_us = qdb_router_now_us + INTERVAL_US;
+	describe_members(targets);
+	to = choose_nearby(targets);
+	return to >= 0 && targets[to].settled && qdb_should_rebalance(&targets[slot], &targets[to]);
 }
 
 /* If the primary fails too, the replicas get another chance. */

@@ -173,7 +173,8 @@ qdb_lose_link(QdbSession *session, QdbLoss loss)
 {
 	bool		in_doubt = session->relay.doubt.link.id != 0;
 
-	if (session->departure.parked != NULL)
+	/* These sessions have another link. */
+	if (session->departure.parked != NULL || qdb_is_away(session))
 	{
 		qdb_close_link(session);
 		return;
@@ -280,7 +281,8 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 		return;
 	send_session_state(session, report);
 	qdb_send_client_request(session);
-	qdb_count_routed(was_released ? QDB_ROUTER_REATTACHED : QDB_ROUTER_MOVED);
+	if (!qdb_is_away(session))
+		qdb_count_routed(was_released ? QDB_ROUTER_REATTACHED : QDB_ROUTER_MOVED);
 }
 
 static bool
@@ -295,6 +297,11 @@ refuse_move(QdbSession *session, const char *sqlstate, const char *message, cons
 	if (session->departure.parked != NULL)
 	{
 		session->link.refused = true;
+		qdb_close_link(session);
+	}
+	else if (qdb_is_away(session))
+	{
+		session->split->avoids_until_us = qdb_router_now_us + QDB_SETTLE_US;
 		qdb_close_link(session);
 	}
 	else if (may_have_committed(session))

@@ -17,6 +17,8 @@ mark_in_doubt(QdbSession *session)
 	{
 		link->name, link->requests_done, Max(link->position, qdb_known_position(link->epoch))
 	};
+	if (session->split != NULL)
+		qdb_give_turn(session);
 	session->relay.doubt_epoch = link->epoch;
 	session->relay.started_us = qdb_router_now_us;
 	if (session->relay.sent_us == 0)
@@ -163,10 +165,14 @@ relay_client_input(QdbSession *session)
 				qdb_buffer_add_message(out, QDB_MSG_TERMINATE, NULL, 0);
 			qdb_end_session(session);
 		}
-		else if (handle_client_message(session, &message))
-			client->rest = message.size;
 		else
-			return;
+		{
+			if (session->split != NULL && !session->request.open && qdb_begins_client_request(message.type))
+				qdb_route_request(session);
+			if (!handle_client_message(session, &message))
+				return;
+			client->rest = message.size;
+		}
 	}
 }
 
@@ -204,6 +210,8 @@ handle_note(QdbSession *session, QdbBytes body)
 			qdb_buffer_add(&session->state.settings, note.settings.data, note.settings.length);
 			qdb_buffer_trim(&session->state.settings);
 			qdb_buffer_trim(&session->parameters);
+			if (session->split != NULL)
+				session->split->has_new_settings = true;
 			break;
 		case QDB_NOTE_HOLDS:
 			session->state.pins = note.holds.pins;
@@ -214,6 +222,8 @@ handle_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_COMMITTED:
 			session->state.committed = note.committed;
+			if (session->split != NULL)
+				session->split->has_written = true;
 			break;
 		case QDB_NOTE_SIGNATURE:
 			qdb_statement_analyzed(&session->statements, note.signature.bytes);
@@ -244,6 +254,12 @@ handle_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_PARTING:
 			qdb_take_parting_note(session, &note.parting, body);
+			break;
+		case QDB_NOTE_POSITION:
+			qdb_take_position_note(session, note.position);
+			break;
+		case QDB_NOTE_READING:
+			qdb_take_reading_note(session, &note.reading, body);
 			break;
 		case QDB_NOTE_LEAVE:
 			qdb_steps->lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY :
@@ -276,14 +292,11 @@ reports_crash(const QdbMessage *message)
 	return strcmp(qdb_error_field(message->body, 'R'), "quickdie") == 0;
 }
 
-/*
- * Returns true if the message is to be forwarded to the client.  This may close the link, which frees
- * the message.
- */
-static bool
-handle_server_message(QdbSession *session, const QdbMessage *message)
+bool
+qdb_handle_server_message(QdbSession *session, const QdbMessage *message)
 {
 	QdbBuffer  *held_error = &session->relay.held_error;
+	char		status;
 
 	switch (message->type)
 	{
@@ -298,8 +311,11 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 				qdb_forget_statement_notes(&session->statements);
 				return false;
 			}
+			status = message->body.length == 1 ? message->body.data[0] : 'E';
 			qdb_extend_transcript(session);
-			session->state.status = message->body.length == 1 ? message->body.data[0] : 'E';
+			if (session->split != NULL)
+				qdb_count_split_request(session, status);
+			session->state.status = status;
 			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
 			session->stage = QDB_CLIENT_SERVED;
 			session->search.avoided = 0;
@@ -346,6 +362,8 @@ handle_server_message(QdbSession *session, const QdbMessage *message)
 			break;
 		case QDB_MSG_COMMAND_COMPLETE:
 			follow_tag(session, message->body);
+			if (session->split != NULL && message->body.length > strlen("SELECT"))
+				session->split->has_selected |= memcmp(message->body.data, "SELECT", strlen("SELECT")) == 0;
 			break;
 	}
 	return !session->request.open || qdb_request_add_answer(&session->request, message->type);
@@ -386,7 +404,7 @@ qdb_relay_answers(QdbSession *session)
 	QdbSocket  *server = &session->link.socket;
 	QdbMessage	message;
 
-	if (session->departure.parked != NULL)
+	if (session->departure.parked != NULL || qdb_is_away(session))
 		return;
 	while (session->link.stage == QDB_LINK_UP && server->in.length > 0)
 	{
@@ -400,7 +418,7 @@ qdb_relay_answers(QdbSession *session)
 				break;
 			qdb_buffer_drop(&server->in, message.size);
 		}
-		else if (handle_server_message(session, &message))
+		else if (qdb_handle_server_message(session, &message))
 			server->rest = message.size;
 		else
 			qdb_buffer_drop(&server->in, message.size);
@@ -438,7 +456,7 @@ qdb_replay_answer(QdbSession *session, QdbBytes answer)
 	qdb_rewind_statements(&session->statements);
 	while (session->link.stage == QDB_LINK_UP && qdb_peek_message(answer, &message) && message.whole)
 	{
-		if (handle_server_message(session, &message))
+		if (qdb_handle_server_message(session, &message))
 			qdb_buffer_add(&session->client.out, answer.data, message.size);
 		answer.data += message.size;
 		answer.length -= message.size;

@@ -118,7 +118,7 @@ qdb_count_spare_files(void)
 	struct rlimit files = {.rlim_cur = RLIM_INFINITY};
 
 	(void) getrlimit(RLIMIT_NOFILE, &files);
-	return (int64) Min(files.rlim_cur, PG_INT32_MAX) - RESERVED_FILES - nsessions -
+	return (int64) Min(files.rlim_cur, PG_INT32_MAX) - RESERVED_FILES - nsessions - qdb_nsplit_links -
 		qdb_class_counts[QDB_CLASS_LINKED] - qdb_class_counts[QDB_CLASS_DISPLACED];
 }
 

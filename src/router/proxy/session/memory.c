@@ -60,12 +60,18 @@ measure_socket(const QdbSocket *socket)
 }
 
 static int64
+measure_split(const QdbSplit *split)
+{
+	return split != NULL ? sizeof(QdbSplit) + measure_socket(&split->spare.socket) + split->reading.size : 0;
+}
+
+static int64
 measure(const QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_CLOSED)
 		return 0;
 	return sizeof(QdbSession) + measure_socket(&session->client) + measure_socket(&session->link.socket) +
-		session->statements.bytes + session->statements.displaced_bytes +
+		session->statements.bytes + session->statements.displaced_bytes + measure_split(session->split) +
 		session->parameters.size + session->state.settings.size + session->relay.text.size +
 		session->relay.held_error.size + session->transcript.requests.size + session->transcript.note.size +
 		session->carry.note.size + session->departure.note.size + session->login.withheld.size;

@@ -31,6 +31,7 @@ dlist_head	qdb_watched_sessions = DLIST_STATIC_INIT(qdb_watched_sessions);
 dlist_head	qdb_pending_sessions = DLIST_STATIC_INIT(qdb_pending_sessions);
 uint32		qdb_class_counts[QDB_NCLASSES];
 List	   *qdb_servers = NIL;
+uint32		qdb_nsplit_links = 0;
 
 static pairingheap alarms = {.ph_compare = compare_alarms};
 static dlist_head keys[KEY_BUCKETS];
@@ -156,6 +157,21 @@ choose_queue(const QdbSession *session)
 	return session->link.stage == QDB_LINK_NONE ? QDB_CLASS_LOGIN_QUEUED : QDB_CLASS_LOGIN_HELD;
 }
 
+/* A session that is away still has its place in the pool of the primary, and takes none on the replica. */
+static uint32
+classify_away(const QdbSession *session)
+{
+	uint32		classes = BIT(QDB_CLASS_SERVED);
+
+	if (session->link.stage != QDB_LINK_UP || session->link.suspect)
+		classes |= BIT(QDB_CLASS_WATCHED);
+	if (session->split->spare.stage != QDB_LINK_UP)
+		return classes | BIT(QDB_CLASS_DISPLACED);
+	if (is_idle(session) && session->departure.stays_until_us <= qdb_router_now_us)
+		classes |= BIT(QDB_CLASS_IDLE);
+	return classes | BIT(QDB_CLASS_LINKED);
+}
+
 static uint32
 classify(const QdbSession *session)
 {
@@ -163,6 +179,8 @@ classify(const QdbSession *session)
 
 	if (session->stage > QDB_CLIENT_SERVED)
 		return classes;
+	if (qdb_is_away(session))
+		return classify_away(session);
 	classes = session->stage == QDB_CLIENT_SERVED ? classify_served(session) : classes | BIT(QDB_CLASS_PENDING);
 	if (session->queue.server != NULL)
 		classes = (classes & ~BIT(QDB_CLASS_WATCHED)) | BIT(choose_queue(session));
@@ -279,6 +297,24 @@ next_alarm(const QdbSession *session)
 	return next;
 }
 
+static QdbServer *
+find_server(QdbServer *last, uint64 member)
+{
+	return last != NULL && last->member == member ? last : qdb_server_of(member);
+}
+
+static void
+file_replica_link(QdbFiling *filing, const QdbLink *link)
+{
+	if (filing->replica != NULL)
+		filing->replica->nsplit--;
+	qdb_nsplit_links -= filing->replica != NULL;
+	filing->replica = link->stage != QDB_LINK_NONE ? find_server(filing->replica, link->member) : NULL;
+	if (filing->replica != NULL)
+		filing->replica->nsplit++;
+	qdb_nsplit_links += filing->replica != NULL;
+}
+
 void
 qdb_file_session(QdbSession *session)
 {
@@ -286,9 +322,10 @@ qdb_file_session(QdbSession *session)
 	uint32		classes = classify(session);
 	QdbServer  *server = session->queue.server;
 
+	if (session->split != NULL)
+		file_replica_link(filing, qdb_is_away(session) ? &session->link : &session->split->spare);
 	if ((classes & BIT(QDB_CLASS_LINKED)) != 0)
-		server = filing->server != NULL && filing->server->member == session->link.member ?
-			filing->server : qdb_server_of(session->link.member);
+		server = find_server(filing->server, qdb_is_away(session) ? session->split->spare.member : session->link.member);
 	if (server != filing->server)
 	{
 		set_classes(session, filing->classes & (BIT(QDB_CLASS_LINKED) - 1));
@@ -383,8 +420,8 @@ qdb_publish_counts(int64 memory)
 	pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY), memory);
 	for (uint32 i = 0; qdb_cluster_link == NULL && i < state->nmembers; i++)
 	{
-		uint64		member = state->members[i].id;
+		const QdbServer *server = qdb_server_of(state->members[i].id);
 
-		qdb_publish_node_sessions(i, member, qdb_server_of(member)->counts[QDB_CLASS_LINKED]);
+		qdb_publish_node_sessions(i, server->member, server->counts[QDB_CLASS_LINKED] + server->nsplit);
 	}
 }

@@ -22,7 +22,7 @@
 #include "core/router/budget.h"
 #include "core/router/feed.h"
 #include "core/router/pool.h"
-#include "core/router/request.h"
+#include "core/router/split.h"
 #include "router/proxy/session/socket.h"
 
 typedef enum QdbClientStage
@@ -105,6 +105,8 @@ typedef struct QdbLink
 	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
 	bool		queued;			/* ANNOUNCE has placed the request in the
 								 * queue */
+	bool		splits;			/* the backend has accepted QDB_FEATURE_SPLIT */
+	bool		rests;			/* it needs a TURN note before its next request */
 	bool		uses_pass;		/* instead of certificates; see auth.c */
 	uint64		server_serial;
 	uint64		own_keys;
@@ -137,6 +139,7 @@ typedef struct QdbStatements
 	size_t		bytes;
 	bool		overflowed;		/* some statements are not stored */
 	bool		emptied;		/* this request has deallocated all of them */
+	bool		has_removed;	/* a named one, which a resting backend may still have */
 
 	/* The statements as of the start of a transaction, for its replay. */
 	bool		marked;
@@ -216,6 +219,7 @@ typedef struct QdbServer
 	pairingheap line;			/* sessions that wait for their turn to
 								 * connect */
 	uint32		nlined;
+	uint32		nsplit;			/* second links of sessions with the route auto */
 	uint32		round_trip_us;
 	QdbReserve *reserve;		/* its ready links; may be NULL */
 	int64		first_eof_us;	/* see blame.c */
@@ -235,6 +239,7 @@ typedef struct QdbFiling
 {
 	uint32		classes;		/* bitmap */
 	QdbServer  *server;			/* NULL unless it is linked or queued */
+	QdbServer  *replica;		/* the one that counts it in nsplit, or NULL */
 	dlist_node	watched;
 	dlist_node	pending;
 	dlist_node	served;
@@ -280,6 +285,7 @@ typedef struct QdbLogin
 {
 	uint32		address_hash;
 	uint32		names_hash;
+	QdbRoute	route;
 	int64		prompted_us;	/* 0 unless the server waits for the client */
 	int			negotiations;	/* SSLRequest and GSSENCRequest */
 	bool		asked;			/* a server has started authenticating it */
@@ -355,6 +361,23 @@ typedef struct QdbQueueing
 	bool		admitted;		/* it has had its turn in a queue */
 } QdbQueueing;
 
+/* What a session with the route auto has in addition.  Its two links change places; see split/turns.c. */
+typedef struct QdbSplit
+{
+	QdbLink		spare;			/* the one that is not in use; in stage UP or NONE */
+	int64		opened_us;		/* when the link to the replica was begun */
+	int64		avoids_until_us;	/* no such link is begun before */
+	QdbCommitEnd floor;			/* as the replica knows it */
+	bool		has_new_settings;	/* which the replica lacks */
+	QdbResponse response;		/* of the replica, so far */
+	QdbBuffer	reading;		/* the last READING note */
+	uint32		key;			/* these two describe the last request that was offered */
+	bool		executes;
+	bool		has_selected;	/* these two describe the current transaction */
+	bool		has_written;
+	uint8		writing_blocks; /* in a row */
+} QdbSplit;
+
 /* The members are grouped by the subject that owns them.  A new buffer must be added to memory.c. */
 typedef struct QdbSession
 {
@@ -371,7 +394,7 @@ typedef struct QdbSession
 	/* login */
 	struct sockaddr_storage address;
 	QdbBuffer	parameters;
-	bool		read_only;		/* quantadb.route=replica */
+	bool		read_only;		/* quantadb.route=replica, or it is away */
 	bool		replicates;		/* a replication connection */
 	QdbCaller	caller;			/* set by the router of a cluster link */
 	uint8		cancel_key[36]; /* as the client knows it */
@@ -388,6 +411,9 @@ typedef struct QdbSession
 	QdbQueueing queue;
 	QdbDeparture departure;
 
+	/* split */
+	QdbSplit   *split;			/* NULL unless quantadb.route=auto */
+
 	/* request */
 	QdbClientRequest request;
 	QdbRelay	relay;
@@ -399,6 +425,13 @@ typedef struct QdbSession
 	QdbTranscript transcript;
 } QdbSession;
 
+/* Does a session with the route auto use its link to a replica? */
+static inline bool
+qdb_is_away(const QdbSession *session)
+{
+	return session->split != NULL && session->read_only;
+}
+
 /* The steps that a lower subject starts, and a higher one carries out.  loop.c fills this table. */
 typedef struct QdbRouterSteps
 {
@@ -406,6 +439,7 @@ typedef struct QdbRouterSteps
 	void		(*open_link) (QdbSession *session);
 	void		(*lose_link) (QdbSession *session, QdbLoss loss);
 	void		(*give_up_queue) (QdbSession *session);
+	void		(*close_replica) (QdbSession *session);
 	void		(*withdraw) (QdbSession *session);	/* from its server, queues and accounts, when it ends */
 	void		(*cancel_by_key) (QdbSession *canceler, QdbBytes key, bool may_forward);
 	void		(*obey_hold) (const QdbFeedHold *order);
@@ -442,6 +476,7 @@ extern dlist_head qdb_watched_sessions;
 extern dlist_head qdb_pending_sessions;
 extern uint32 qdb_class_counts[QDB_NCLASSES];
 extern List *qdb_servers;
+extern uint32 qdb_nsplit_links;
 
 /* Must be called after a session has changed. */
 extern void qdb_file_session(QdbSession *session);

@@ -349,3 +349,12 @@ qdb_socket_watch(QdbSocket *socket, bool reads)
 		ereport(ERROR, (errmsg("[router] could not register socket with epoll: %m")));
 	socket->events = event.events;
 }
+
+void
+qdb_socket_moved(QdbSocket *socket)
+{
+	struct epoll_event event = {.events = socket->events,.data.ptr = socket};
+
+	if (socket->fd >= 0 && socket->events != 0 && epoll_ctl(qdb_router_epoll, EPOLL_CTL_MOD, socket->fd, &event) != 0)
+		ereport(ERROR, (errmsg("[router] could not register socket with epoll: %m")));
+}

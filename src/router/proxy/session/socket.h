@@ -96,4 +96,7 @@ extern void qdb_socket_flush(QdbSocket *socket);
 /* Updates the events that epoll watches for this socket. */
 extern void qdb_socket_watch(QdbSocket *socket, bool reads);
 
+/* Must be called after the struct has been copied to another address. */
+extern void qdb_socket_moved(QdbSocket *socket);
+
 #endif							/* QDB_ROUTER_PROXY_SESSION_SOCKET_H */

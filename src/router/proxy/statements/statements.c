@@ -225,6 +225,7 @@ forget_since(QdbStatements *all, uint64 serial)
 	List	   *known = append_set(NIL, &all->known, PG_UINT64_MAX);
 	ListCell   *cell;
 
+	all->has_removed = true;
 	qdb_rewind_statements(all);
 	forget_list(all, &all->asked);
 	foreach(cell, known)
@@ -382,6 +383,7 @@ close_known(QdbStatements *all, const char *name)
 
 	if (known == NULL)
 		return;
+	all->has_removed |= name[0] != '\0';
 	if (all->marked && known->serial <= all->mark)
 	{
 		all->bytes -= size_of(known);

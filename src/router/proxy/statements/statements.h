@@ -80,4 +80,8 @@ extern void qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool la
 extern bool qdb_withholds_eof(const QdbSession *session);
 extern void qdb_end_supply(QdbLink *link);
 
+/* Called when a backend that has rested gets its turn.  Returns true if it may lack named statements. */
+extern bool qdb_resume_supply(QdbSession *session);
+extern void qdb_supply_turn(QdbLink *link, const QdbTurn *turn);
+
 #endif							/* QDB_ROUTER_PROXY_STATEMENTS_STATEMENTS_H */

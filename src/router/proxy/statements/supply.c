@@ -25,6 +25,8 @@
 /* The backend returns all that precedes our reply, so this limits the rest of the message that is on its way. */
 #define UNREAD_BYTES	(16 * 1024 * 1024)
 
+static const char no_portal[] = "P\001quantadb supplies a statement";
+
 static void
 begin_round(QdbSession *session)
 {
@@ -64,27 +66,34 @@ add_parse(const QdbStatement *statement, QdbBuffer *out)
 	qdb_buffer_add(out, types.data, types.length);
 }
 
-/* Appends a message of this type with one item.  statement is NULL for the kinds that end a reply. */
 static void
-add_item(QdbLink *link, char type, char kind, const QdbStatement *statement)
+add_item_bytes(QdbLink *link, char type, char kind, QdbBytes shape, QdbBytes body)
 {
 	QdbBuffer  *out = &link->socket.out;
-	QdbBytes	shape = {NULL, 0};
-	uint32		length = 0;
 
-	if (statement != NULL)
-	{
-		shape = kind == QDB_SUPPLY_UNNAMED ? statement->signature : statement->shape;
-		length = kind == QDB_SUPPLY_UNNAMED ? 0 : statement->length;
-	}
 	qdb_buffer_add(out, &type, 1);
-	qdb_buffer_add_u32(out, 4 + sizeof(link->name.key) + 1 + 4 + shape.length + length);
+	qdb_buffer_add_u32(out, 4 + sizeof(link->name.key) + 1 + 4 + shape.length + body.length);
 	qdb_buffer_add(out, link->name.key, sizeof(link->name.key));
 	qdb_buffer_add(out, &kind, 1);
 	qdb_buffer_add_u32(out, shape.length);
 	qdb_buffer_add(out, shape.data, shape.length);
-	if (length > 0)
-		qdb_buffer_add(out, statement->body, length);
+	qdb_buffer_add(out, body.data, body.length);
+}
+
+/* Appends a message of this type with one item.  statement is NULL for the kinds that end a reply. */
+static void
+add_item(QdbLink *link, char type, char kind, const QdbStatement *statement)
+{
+	QdbBytes	shape = {NULL, 0};
+	QdbBytes	body = {NULL, 0};
+
+	if (statement != NULL)
+	{
+		shape = kind == QDB_SUPPLY_UNNAMED ? statement->signature : statement->shape;
+		body.data = statement->body;
+		body.length = kind == QDB_SUPPLY_UNNAMED ? 0 : statement->length;
+	}
+	add_item_bytes(link, type, kind, shape, body);
 }
 
 /* ---- statements that a message names ---- */
@@ -92,8 +101,6 @@ add_item(QdbLink *link, char type, char kind, const QdbStatement *statement)
 static void
 send_ahead(QdbLink *link, char kind, const QdbStatement *statement)
 {
-	static const char no_portal[] = "P\001quantadb supplies a statement";
-
 	qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, no_portal, sizeof(no_portal));
 	add_item(link, QDB_MSG_COPY_DATA, kind, statement);
 }
@@ -304,14 +311,14 @@ qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool last)
 
 /*
  * After the client's EOF has been forwarded, the backend could get no more statements.  So complete requests are
- * served first, unless the backend is going to cancel them at an EOF.
+ * served first, unless the backend is going to cancel them at an EOF.  A request on a replica may yet need the primary.
  */
 bool
 qdb_withholds_eof(const QdbSession *session)
 {
 	const QdbSupply *supply = &session->link.supply;
 
-	return supply->stage != QDB_SUPPLY_IDLE ||
+	return supply->stage != QDB_SUPPLY_IDLE || (qdb_is_away(session) && session->request.open) ||
 		(supply->incomplete && !supply->checks_client && session->request.closed);
 }
 
@@ -321,6 +328,38 @@ qdb_end_supply(QdbLink *link)
 	if (link->supply.wanted != NULL)
 		pfree(link->supply.wanted);
 	memset(&link->supply, 0, sizeof(link->supply));
+}
+
+/* ---- turns ---- */
+
+bool
+qdb_resume_supply(QdbSession *session)
+{
+	QdbStatements *all = &session->statements;
+	QdbSupply  *supply = &session->link.supply;
+
+	supply->newest = all->bequeathed = all->serial;
+	supply->incomplete = all->known.nnamed > 0;
+	begin_round(session);
+	return supply->incomplete;
+}
+
+/* The other backend may have replaced the unnamed statement, so the Close of a RESUME drops that. */
+void
+qdb_supply_turn(QdbLink *link, const QdbTurn *turn)
+{
+	static const char unnamed[] = "S";
+	QdbNote		note = {.kind = QDB_NOTE_TURN,.turn = *turn};
+	QdbBuffer	message = {0};
+
+	if (turn->kind == QDB_TURN_RESUME)
+		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, unnamed, sizeof(unnamed));
+	else
+		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, no_portal, sizeof(no_portal));
+	qdb_buffer_add_note(&message, &note);
+	qdb_buffer_drop(&message, QDB_HEADER_BYTES);
+	add_item_bytes(link, QDB_MSG_COPY_DATA, QDB_SUPPLY_TURN, (QdbBytes) {NULL, 0}, qdb_buffer_bytes(&message));
+	qdb_buffer_clear(&message);
 }
 
 /* ---- the move ---- */

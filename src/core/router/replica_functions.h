@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * replica_functions.h
+ *		Decide whether a function in C is known to mean the same on a replica as on the primary.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_CORE_ROUTER_REPLICA_FUNCTIONS_H
+#define QDB_CORE_ROUTER_REPLICA_FUNCTIONS_H
+
+#include <stdbool.h>
+
+/* "volatility" is as in pg_proc.  Built-in functions go by their symbols, because SQL names are overloaded. */
+extern bool qdb_builtin_runs_on_replica(const char *symbol, char volatility);
+extern bool qdb_library_runs_on_replica(const char *path, char volatility);
+
+#endif							/* QDB_CORE_ROUTER_REPLICA_FUNCTIONS_H */

@@ -1,0 +1,290 @@
+/*-------------------------------------------------------------------------
+ *
+ * reader.c
+ *		Let the backend on a replica do only what is known to mean the same as on the primary.
+ *
+ * Anything else raises an error before it is done.  The router discards a response that has an error or lacks the
+ * READING note, and sends the request to the primary.  No function can catch such an error, because the backend
+ * exits instead of starting a subtransaction.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/split/split.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "server/hooks.h"
+#include "storage/ipc.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+#include "base/router_pool.h"
+#include "core/router/replica_functions.h"
+
+#define MAX_RELATIONS	10000
+
+bool		qdb_is_reader = false;
+
+static emit_log_hook_type next_log;
+static bool is_declining = false;
+static bool calls_user_code = false;	/* in this request */
+static QdbAccess named_access = QDB_ACCESS_DEFAULT;
+
+pg_noreturn static void
+decline(const char *what, const char *name)
+{
+	is_declining = true;
+	ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					errmsg("leaving a request to the primary because of %s \"%s\"", what, name != NULL ? name : "")));
+	pg_unreachable();
+}
+
+/* Our error is routine, so it is logged like a message of level DEBUG1. */
+static void
+on_log(ErrorData *error)
+{
+	if (is_declining && error->elevel == ERROR && !message_level_is_interesting(DEBUG1))
+		error->output_to_server = false;
+	else if (next_log != NULL)
+		next_log(error);
+}
+
+pg_noreturn static void
+exit_silently(void)
+{
+	qdb_discard_output();
+	proc_exit(0);
+}
+
+/* See qdb_read_elsewhere.  The router then avoids this server for a while. */
+void
+qdb_give_up_reading(void)
+{
+	QdbNote		note = {.kind = QDB_NOTE_LEAVE};
+
+	qdb_put_note(NULL, &note);
+	(void) pq_flush();
+	exit_silently();
+}
+
+/* SAVEPOINT is declined earlier, so this is the beginning of a block with an exception handler. */
+static void
+on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
+{
+	if (event == SUBXACT_EVENT_START_SUB)
+		exit_silently();
+}
+
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	named_access = QDB_ACCESS_DEFAULT;
+}
+
+void
+qdb_become_reader(void)
+{
+	qdb_is_reader = true;
+	qdb_read_elsewhere = qdb_give_up_reading;
+	qdb_wrap_log(QDB_LAYER_ROUTED_SESSION, on_log, &next_log);
+	RegisterSubXactCallback(on_subtransaction, NULL);
+	RegisterXactCallback(on_transaction, NULL);
+}
+
+/* Called in a transaction, after the session's settings have been applied. */
+void
+qdb_choose_read_level(void)
+{
+	if (qdb_read_consistency != QDB_READ_SESSION)
+		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
+}
+
+/* ---- queries ---- */
+
+/* A replica has only every 32nd value of a sequence.  PostgreSQL itself refuses unlogged and temporary tables. */
+static bool
+is_replicated(char kind)
+{
+	return kind == RELKIND_RELATION || kind == RELKIND_PARTITIONED_TABLE || kind == RELKIND_VIEW ||
+		kind == RELKIND_MATVIEW;
+}
+
+/* Called before the executor starts, at any depth. */
+void
+qdb_check_reader_query(const PlannedStmt *plan)
+{
+	ListCell   *cell;
+
+	if (!qdb_is_plain_read(plan) || plan->hasModifyingCTE || plan->rowMarks != NIL)
+		decline("a write or row lock in", debug_query_string);
+	if (qdb_ask_distributed(is_in_database))
+		decline("the extension", "citus");
+	foreach(cell, plan->rtable)
+	{
+		const RangeTblEntry *entry = lfirst(cell);
+
+		if (entry->rtekind == RTE_RELATION && !is_replicated(entry->relkind))
+			decline("the relation", get_rel_name(entry->relid));
+	}
+}
+
+/* Called after the executor has started.  Parallel workers lack our hooks, and would not check what a function does. */
+void
+qdb_check_reader_workers(const PlannedStmt *plan)
+{
+	if (plan->parallelModeNeeded && calls_user_code)
+		decline("a function in the parallel query", debug_query_string);
+}
+
+/* ---- functions ---- */
+
+static char *
+text_of(HeapTuple tuple, AttrNumber column)
+{
+	bool		null;
+
+	return TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple, column, &null));
+}
+
+/* A superuser can declare a built-in function again, under another name and with any volatility. */
+static bool
+is_allowed_builtin(HeapTuple tuple)
+{
+	Form_pg_proc proc = (Form_pg_proc) GETSTRUCT(tuple);
+	char	   *symbol;
+	Oid			builtin;
+	bool		allowed;
+
+	if (proc->oid < FirstNormalObjectId && proc->provolatile == PROVOLATILE_IMMUTABLE)
+		return true;
+	symbol = text_of(tuple, Anum_pg_proc_prosrc);
+	builtin = proc->oid < FirstNormalObjectId ? proc->oid : fmgr_internal_function(symbol);
+	allowed = OidIsValid(builtin) && qdb_builtin_runs_on_replica(symbol, func_volatile(builtin));
+	pfree(symbol);
+	return allowed;
+}
+
+/* The parts of an aggregate, and all that a function in SQL or PL/pgSQL does, pass through our hooks. */
+static bool
+is_allowed_function(HeapTuple tuple)
+{
+	Form_pg_proc proc = (Form_pg_proc) GETSTRUCT(tuple);
+
+	if (proc->prokind == PROKIND_AGGREGATE)
+		return true;
+	if (proc->prolang == INTERNALlanguageId)
+		return is_allowed_builtin(tuple);
+	if (proc->prolang == ClanguageId)
+		return qdb_library_runs_on_replica(text_of(tuple, Anum_pg_proc_probin), proc->provolatile);
+	calls_user_code |= proc->oid >= FirstNormalObjectId;
+	return proc->prolang == SQLlanguageId || strcmp(get_language_name(proc->prolang, false), "plpgsql") == 0;
+}
+
+/* Called before a function is executed, also by the planner. */
+void
+qdb_check_reader_function(Oid function)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	bool		allowed = HeapTupleIsValid(tuple) && is_allowed_function(tuple);
+
+	if (HeapTupleIsValid(tuple))
+		ReleaseSysCache(tuple);
+	if (!allowed)
+		decline("the function", get_func_name(function));
+}
+
+/* ---- transaction blocks ---- */
+
+/* A standby refuses READ WRITE, which some drivers always send.  So the access mode is only noted for the primary. */
+static PlannedStmt *
+take_access_mode(const PlannedStmt *original)
+{
+	PlannedStmt *pstmt = copyObjectImpl(original);
+	TransactionStmt *command = (TransactionStmt *) pstmt->utilityStmt;
+	ListCell   *cell;
+
+	foreach(cell, command->options)
+	{
+		const DefElem *option = lfirst(cell);
+
+		if (strcmp(option->defname, "transaction_isolation") == 0)
+			continue;
+		if (strcmp(option->defname, "transaction_read_only") != 0 || FirstSnapshotSet)
+			decline("the option", option->defname);
+		named_access = intVal(&castNode(A_Const, option->arg)->val) ? QDB_ACCESS_READ_ONLY : QDB_ACCESS_READ_WRITE;
+		command->options = foreach_delete_current(command->options, cell);
+	}
+	return pstmt;
+}
+
+PlannedStmt *
+qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
+{
+	const TransactionStmt *command = (const TransactionStmt *) pstmt->utilityStmt;
+
+	if (top_level && IsA(command, TransactionStmt) && !command->chain)
+	{
+		if (command->kind == TRANS_STMT_BEGIN || command->kind == TRANS_STMT_START)
+			return command->options != NIL ? take_access_mode(pstmt) : pstmt;
+		if (command->kind == TRANS_STMT_COMMIT || command->kind == TRANS_STMT_ROLLBACK)
+			return pstmt;
+	}
+	decline("the command", CreateCommandName(pstmt->utilityStmt));
+}
+
+/* Returns false if the primary could not continue the block.  No snapshot can go there, and an index has no rows. */
+static bool
+describe_block(QdbReading *reading)
+{
+	StringInfoData relations;
+	ListCell   *cell;
+
+	if (XactIsoLevel != XACT_READ_COMMITTED || qdb_has_open_cursor())
+		return false;
+	initStringInfo(&relations);
+	foreach(cell, qdb_list_locked_relations())
+	{
+		Oid			relation = lfirst_oid(cell);
+
+		if (qdb_holds_lock(relation, RowShareLock, true))
+			return false;
+		if (qdb_holds_lock(relation, AccessShareLock, false) && get_rel_relkind(relation) != RELKIND_INDEX)
+			appendBinaryStringInfo(&relations, (char *) &relation, sizeof(relation));
+	}
+	reading->access = named_access;
+	reading->has_queried = FirstSnapshotSet;
+	reading->relations.data = (const uint8 *) relations.data;
+	reading->relations.length = relations.len;
+	return relations.len <= MAX_RELATIONS * sizeof(Oid);
+}
+
+/*
+ * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload can
+ * replace the level "session" of the configuration with "eventual".
+ */
+void
+qdb_report_reading(char status)
+{
+	QdbNote		note = {.kind = QDB_NOTE_READING};
+	QdbReading *reading = &note.reading;
+
+	is_declining = calls_user_code = false;
+	if (!RecoveryInProgress())
+		qdb_give_up_reading();
+	if (qdb_move_prepares_statements() || qdb_read_consistency == QDB_READ_EVENTUAL)
+		exit_silently();
+	memset(reading, 0, sizeof(*reading));
+	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
+	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
+	reading->start = GetCurrentTransactionStartTimestamp();
+	if (status != 'T' || describe_block(reading))
+		qdb_put_note(NULL, &note);
+}

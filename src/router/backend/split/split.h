@@ -1,0 +1,47 @@
+/*-------------------------------------------------------------------------
+ *
+ * split.h
+ *		The backends of a session with the route auto.  docs/internals/protocol.md has the argument for I34.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef QDB_ROUTER_BACKEND_SPLIT_SPLIT_H
+#define QDB_ROUTER_BACKEND_SPLIT_SPLIT_H
+
+#include "router/backend/pool/parting.h"
+#include "router/backend/replay/replay.h"
+
+/* ---- commits.c: in all sessions ---- */
+
+extern void qdb_commits_shmem(bool starts);
+extern void qdb_watch_commits(void);
+
+/* Could a replica at this position show a commit that a snapshot here would not? */
+extern bool qdb_hides_commit_before(XLogRecPtr position);
+extern bool qdb_was_changed_since(Oid relation, XLogRecPtr position);
+
+/* ---- reader.c: in the backend on a replica ---- */
+
+/* Set once the login is complete, so a login trigger is not restricted. */
+extern bool qdb_is_reader;
+
+extern void qdb_become_reader(void);
+extern void qdb_choose_read_level(void);
+pg_noreturn extern void qdb_give_up_reading(void);
+
+/* These raise an error unless the primary would do the same.  The result is the command to execute. */
+extern void qdb_check_reader_query(const PlannedStmt *plan);
+extern void qdb_check_reader_workers(const PlannedStmt *plan);
+extern void qdb_check_reader_function(Oid function);
+extern PlannedStmt *qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level);
+extern void qdb_report_reading(char status);
+
+/* ---- turn.c ---- */
+
+extern bool qdb_session_splits;
+
+/* Called before WELCOME, in any session. */
+extern void qdb_accept_split(void);
+extern void qdb_report_position(void);
+
+#endif							/* QDB_ROUTER_BACKEND_SPLIT_SPLIT_H */

@@ -1,0 +1,224 @@
+/*-------------------------------------------------------------------------
+ *
+ * turn.c
+ *		Bring a backend of a session with the route auto up to date when it gets its turn.
+ *
+ * A TURN note comes as an item of statements/supply.c, between two requests, and has no response.  An error would be
+ * taken for the response to the next request, so each one ends the process.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/split/split.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "access/xlogrecovery.h"
+#include "parser/parser.h"
+#include "server/client.h"
+#include "storage/lmgr.h"
+#include "tcop/utility.h"
+#include "utils/backend_status.h"
+#include "utils/inval.h"
+#include "utils/snapmgr.h"
+
+#include "base/router_pool.h"
+#include "core/router/split.h"
+
+/* How long a replica waits for replay, and the primary for the locks of a block. */
+#define PATIENCE_US		INT64CONST(1000000)
+
+#define CHANGED "A table that the transaction had read on a replica has been locked exclusively since."
+
+bool		qdb_session_splits = false;
+
+static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
+
+/* A cancel request is meant for the request that follows. */
+static void
+nap(void)
+{
+	qdb_begin_keeping_cancel();
+	qdb_wait_at_most(1);
+	qdb_end_keeping_cancel();
+}
+
+/* ---- on a replica ---- */
+
+static void
+abandon_block(void)
+{
+	if (!IsTransactionOrTransactionBlock())
+		return;
+	AbortOutOfAnyTransaction();
+	qdb_report_transcript('I');
+	qdb_become_idle();
+	pgstat_report_activity(STATE_IDLE, NULL);
+}
+
+static void
+await_floor(QdbCommitEnd floor)
+{
+	int64		deadline_us = qdb_now_us() + PATIENCE_US;
+	QdbCommitEnd replayed;
+
+	for (;;)
+	{
+		replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
+		if (qdb_has_reached(replayed, floor))
+			break;
+		if (qdb_now_us() > deadline_us)
+			qdb_give_up_reading();
+		nap();
+	}
+
+	/* In a block, PostgreSQL would do this only when it takes a new lock. */
+	if (IsTransactionState())
+		AcceptInvalidationMessages();
+}
+
+static void
+replace_settings(QdbBytes settings)
+{
+	StartTransactionCommand();
+	qdb_lift_transaction_timeout();
+	qdb_reset_settings();
+	(void) qdb_unpack_settings(settings, false);
+	qdb_choose_read_level();
+	CommitTransactionCommand();
+}
+
+/* ---- on the primary ---- */
+
+/* The command passes through all hooks, so the block is recorded for a replay like any other. */
+static void
+begin_block(const QdbReading *reading)
+{
+	static const char *const commands[] = {
+		[QDB_ACCESS_DEFAULT] = "BEGIN ISOLATION LEVEL READ COMMITTED",
+		[QDB_ACCESS_READ_ONLY] = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY",
+		[QDB_ACCESS_READ_WRITE] = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE"
+	};
+	const char *text = commands[reading->access];
+	PlannedStmt *pstmt = makeNode(PlannedStmt);
+
+	StartTransactionCommand();
+	qdb_set_transaction_start(reading->start);
+	pstmt->commandType = CMD_UTILITY;
+	pstmt->canSetTag = true;
+	pstmt->utilityStmt = linitial_node(RawStmt, raw_parser(text, RAW_PARSE_DEFAULT))->stmt;
+	ProcessUtility(pstmt, text, false, PROCESS_UTILITY_TOPLEVEL, NULL, NULL, None_Receiver, NULL);
+	CommitTransactionCommand();
+	qdb_forget_tag();
+}
+
+/*
+ * Returns false if a single server would have made another transaction wait for this one.  A wait in the queue of a
+ * lock could end with an error.
+ */
+static bool
+lock_again(const QdbReading *reading)
+{
+	int64		deadline_us = qdb_now_us() + PATIENCE_US;
+
+	for (uint32 done = 0; done < reading->relations.length; done += sizeof(Oid))
+	{
+		Oid			relation;
+
+		memcpy(&relation, reading->relations.data + done, sizeof(relation));
+		while (!ConditionalLockRelationOid(relation, AccessShareLock))
+		{
+			if (qdb_now_us() > deadline_us)
+				return false;
+			nap();
+		}
+		if (reading->position.timeline != GetWALInsertionTimeLine() ||
+			qdb_was_changed_since(relation, reading->position.lsn))
+			return false;
+	}
+	return true;
+}
+
+static void
+resume_on_primary(const QdbReading *reading, char status)
+{
+	while (qdb_hides_commit_before(reading->position.lsn))
+		nap();
+	if (status == 'I')
+		return;
+	begin_block(reading);
+	if (status != 'T')
+		AbortCurrentTransaction();
+	else if (!lock_again(reading))
+	{
+		qdb_forbid_replay(CHANGED);
+		qdb_publish_reason(QDB_REASON_LOST, CHANGED);
+		qdb_transaction_lost = true;
+	}
+	else if (reading->has_queried)
+		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
+}
+
+/* ---- on both ---- */
+
+static void
+take_turn(QdbBytes body)
+{
+	QdbNote		note;
+	const QdbTurn *turn = &note.turn;
+
+	if (!qdb_note_decode(body.data, body.length, &note) || note.kind != QDB_NOTE_TURN)
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+	qdb_in_router_work = true;
+	if (turn->kind == QDB_TURN_RESUME)
+		qdb_renew_supply(turn->drops_statements, turn->lacks_statements);
+	if (turn->kind == QDB_TURN_REST)
+		abandon_block();
+	else if (!qdb_is_reader)
+		resume_on_primary(&turn->reading, (char) turn->status);
+	else
+	{
+		await_floor(turn->floor);
+		if (turn->settings.length > 0)
+			replace_settings(turn->settings);
+	}
+	qdb_in_router_work = false;
+}
+
+static void
+send_position(XLogRecPtr lsn)
+{
+	QdbNote		note = {.kind = QDB_NOTE_POSITION,.position = {GetWALInsertionTimeLine(), lsn}};
+
+	sent_lsn = lsn;
+	qdb_put_note(NULL, &note);
+}
+
+/* In a move, the previous backend has exited, so a quorum has a commit of the request in doubt. */
+void
+qdb_accept_split(void)
+{
+	static const QdbNote nowhere = {.kind = QDB_NOTE_POSITION};
+
+	if (!qdb_session_splits)
+		return;
+	qdb_expect_turns(take_turn);
+	if (qdb_route_hello->epoch != 0)
+		send_position(pg_atomic_read_u64(&qdb_shared->quorum.lsn));
+	else
+	{
+		qdb_become_reader();
+		qdb_put_note(NULL, &nowhere);
+	}
+}
+
+/* Called at the end of each request.  The session's own commit may not have waited for a quorum. */
+void
+qdb_report_position(void)
+{
+	XLogRecPtr	lsn = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+
+	if (qdb_request_has_receipt)
+		lsn = Max(lsn, XactLastCommitEnd);
+	if (lsn > sent_lsn)
+		send_position(lsn);
+}

@@ -1,0 +1,117 @@
+/*-------------------------------------------------------------------------
+ *
+ * replica.c
+ *		Relay the response of a replica to a session with the route auto, or leave the request to the primary.
+ *
+ * The client gets nothing before the whole response has arrived and has been accepted (core/router/split.c).  Until
+ * then the request has had no effect, so it can be sent to the primary whatever becomes of the replica.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/proxy/request/request.h"
+
+/* A session whose backends on replicas keep exiting must not start one for each request. */
+#define RESTART_US		INT64CONST(1000000)
+
+static void
+continue_on_primary(QdbSession *session)
+{
+	bool		has_request = session->request.open && !session->relay.abandoned;
+
+	qdb_use_primary(session);
+	if (has_request && session->request.cancelled)
+		qdb_cancel_held_request(session);
+	else if (session->link.stage != QDB_LINK_UP)
+		return;
+	else if (has_request)
+		qdb_send_client_request(session);
+	else if (session->state.status == 'I')
+		qdb_ask_backend(session);	/* the answer has idle_session_timeout, which the replica was to enforce */
+}
+
+/* Sets *last to the message that has decided. */
+static QdbResponseVerdict
+judge(QdbSession *session, QdbMessage *last)
+{
+	QdbResponse *response = &session->split->response;
+	const QdbSocket *server = &session->link.socket;
+	QdbResponseVerdict verdict = QDB_RESPONSE_PENDING;
+
+	while (verdict == QDB_RESPONSE_PENDING && response->length < server->in.length &&
+		   qdb_peek_message((QdbBytes) {server->in.data + response->length, server->in.length - response->length}, last))
+		verdict = qdb_judge_response(response, last->type, last->size, last->body);
+	return verdict == QDB_RESPONSE_PENDING && server->read_closed ? QDB_RESPONSE_UNFIT : verdict;
+}
+
+static void
+relay_response(QdbSession *session)
+{
+	QdbBuffer  *in = &session->link.socket.in;
+	uint32		left = session->split->response.length;
+	QdbMessage	message;
+
+	session->split->response = (QdbResponse) {0};
+	for (; left > 0 && qdb_peek_message(qdb_buffer_bytes(in), &message); left -= message.size)
+	{
+		if (qdb_is_relayed_from_replica(message.type, message.body) && qdb_handle_server_message(session, &message))
+			qdb_buffer_add(&session->client.out, in->data, message.size);
+		qdb_buffer_drop(in, message.size);
+	}
+}
+
+static void
+relay_replica(QdbSession *session)
+{
+	QdbMessage	last;
+
+	while (qdb_is_away(session) && session->link.stage == QDB_LINK_UP)
+	{
+		switch (judge(session, &last))
+		{
+			case QDB_RESPONSE_PENDING:
+				return;
+			case QDB_RESPONSE_ACCEPTED:
+				relay_response(session);
+				break;
+			case QDB_RESPONSE_DECLINED:
+				qdb_note_declined(session);
+				qdb_buffer_drop(&session->link.socket.in, session->split->response.length);
+				continue_on_primary(session);
+				break;
+			case QDB_RESPONSE_UNFIT:
+				if (session->request.open)
+					qdb_note_declined(session);
+				session->split->avoids_until_us = qdb_router_now_us + RESTART_US;
+				qdb_close_link(session);
+				break;
+			case QDB_RESPONSE_STALLED:
+				qdb_shun_server(session->link.member);
+				qdb_close_link(session);
+				break;
+			case QDB_RESPONSE_FINAL:
+				qdb_buffer_add_message(&session->client.out, QDB_MSG_ERROR, last.body.data, last.body.length);
+				qdb_end_session(session);
+				break;
+		}
+	}
+}
+
+/* Afterward, a session that is away has a link to a replica.  Unless it is busy there, it also has its spare. */
+void
+qdb_drive_split(QdbSession *session)
+{
+	QdbSplit   *split = session->split;
+	QdbLink    *link = &session->link;
+
+	relay_replica(session);
+	qdb_watch_spare(session);
+	if (!qdb_is_away(session))
+		return;
+	if (link->stage != QDB_LINK_NONE && link->stage != QDB_LINK_UP &&
+		qdb_router_now_us > split->opened_us + QDB_CONNECT_US)
+		qdb_fail_link(session, "The replica did not start a backend in time.");
+	if (link->stage == QDB_LINK_NONE)
+		continue_on_primary(session);
+	else if (split->spare.stage == QDB_LINK_NONE && session->state.status == 'I' && !session->request.open)
+		qdb_close_replica(session);
+}

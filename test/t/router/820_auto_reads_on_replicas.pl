@@ -1,0 +1,84 @@
+# A session with the route auto reads on a replica, and does everything else on the primary without an error.
+use strict;
+use warnings;
+use QuantaAuto;
+use QuantaCluster;
+use QuantaSession qw(message query parse execute sync);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nhot_standby_feedback = on");
+$c->await_routers(1);
+$c->sql(1, <<'SQL');
+CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE log (x int); CREATE TABLE altered (x int); CREATE SEQUENCE s;
+CREATE UNLOGGED TABLE u AS SELECT 5 AS x; CREATE ROLE reader;
+CREATE FUNCTION writes() RETURNS int LANGUAGE sql AS 'INSERT INTO log VALUES (1) RETURNING x';
+CREATE FUNCTION catches() RETURNS text LANGUAGE plpgsql AS
+	'BEGIN PERFORM x FROM u; RETURN ''fine''; EXCEPTION WHEN OTHERS OR query_canceled THEN RETURN ''caught''; END';
+SQL
+my $s = QuantaAuto->new($c, 1);
+my $marks = 0;
+
+# These return the answer to the query.
+sub read_there { my ($sql, @before) = @_; $marks++; return $s->on_replica("m$marks", map { query($_) } @before, "$sql --m$marks") }
+sub extended { my ($name, $sql) = @_; return parse($name, $sql) . execute($name) . sync }
+
+is(read_there('TABLE t'), 'T D:1 C:SELECT 1 Z:I', 'a replica answers a read');
+$c->sql(1, 'UPDATE t SET x = 2');
+is($s->sql('TABLE t'), 2, 'which sees the commit of another session');
+is($s->ask('TABLE t; SELECT writes()'), 'T D:2 C:SELECT 1 T D:1 C:SELECT 1 Z:I', 'a SELECT that writes is answered once');
+is($s->sql('SELECT count(*) FROM log'), 1, 'and writes once');
+is($s->sql(q{SELECT nextval('s')}) . $s->sql('SELECT last_value FROM s') . $s->sql('SELECT lastval()'), 111,
+	'sequences are those of the primary');
+is($s->sql('SELECT pg_is_in_recovery()'), 'f', 'so is the role of the server');
+is($s->sql('SELECT pg_backend_pid()'), unpack('N', $s->{key}), 'and the process');
+is($s->sql('TABLE u'), 5, 'an unlogged table can be read');
+$s->sql('DISCARD ALL');
+read_there('TABLE t');
+is($s->sql('SELECT catches()'), 'fine', 'no handler sees an error of the replica');
+$s->sql('DISCARD ALL');
+
+read_there('TABLE t');
+$s->sql(q{SET TimeZone = 'Asia/Tokyo'; SET ROLE reader});
+like(read_there(q{SELECT current_user, 'epoch'::timestamptz}), qr/D:reader\|1970-01-01 09:/, 'settings reach the replica');
+$s->sql('RESET ROLE');
+like(read_there('SELECT current_user'), qr/D:postgres /, 'and so does RESET');
+is($s->{reported}{default_transaction_read_only}, 'off', 'reported parameters are those of the primary');
+
+$s->put(extended('a', 'SELECT 7'))->answer;
+is($s->sql('EXECUTE a'), 7, 'the primary gets a statement');
+$s->put(message('C', "Sa\0") . sync)->answer;
+is($s->put(extended('a', 'SELECT 8'))->answer, '1 2 D:8 C:SELECT 1 Z:I', 'its name can be used again');
+is($s->sql('EXECUTE a'), 8, 'on both servers');
+$s->put(parse('', 'SELECT writes() AS unnamed') . sync)->answer;
+is($s->put(execute('') . sync)->answer, '2 D:1 C:SELECT 1 Z:I', 'the unnamed statement follows its Bind');
+
+my ($began) = read_there('SELECT now() FROM t', 'BEGIN READ WRITE') =~ /D:(.*) C:/;
+$c->sql(1, 'UPDATE t SET x = 3');
+is($s->ask('INSERT INTO log SELECT x FROM t RETURNING x, now()'), "T D:3|$began C:INSERT 0 1 Z:T",
+	'a block continues on the primary, although a row that it has read has changed');
+is($s->ask('COMMIT') . $c->sql(1, 'SELECT sum(x) FROM log'), 'C:COMMIT Z:I5', 'and commits');
+
+read_there('TABLE altered', 'BEGIN READ ONLY');
+is($s->sql(q{SELECT mode FROM pg_locks WHERE relation = 'altered'::regclass}), 'AccessShareLock', 'it keeps its locks');
+is($s->ask('DELETE FROM t'), 'E:25006 Z:E', 'and its access mode');
+$s->sql('ROLLBACK');
+
+read_there('TABLE altered', 'BEGIN');
+$c->sql(1, 'BEGIN; LOCK altered; COMMIT');
+is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'it fails if an exclusive lock has overtaken it');
+is($s->ask('ROLLBACK') . $c->sql(1, 'SELECT count(*) FROM altered'), 'C:ROLLBACK Z:I0', 'and stores nothing');
+
+read_there('TABLE t', 'BEGIN');
+is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'), 'E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I',
+	'an error fails the block');
+
+my $near = QuantaAuto->new($c, 1, 'read_consistency=session');
+$near->on_replica('near', query('TABLE t --near'));
+$s->sql('UPDATE t SET x = 4');
+is($near->sql('TABLE t'), 4, 'the level session sees the commits of its router');
+
+read_there('TABLE t');
+$c->sql(1, 'SELECT pg_terminate_backend(' . unpack('N', $s->{key}) . ')');
+is($s->answer, 'FATAL:57P01 closed', 'the session ends with its backend on the primary');
+cmp_ok(QuantaAuto->counts($c, 1)->{replica_read}, '>=', 5, 'reads on replicas are counted');
+done_testing();

@@ -1,0 +1,213 @@
+/*
+ * test_split.c
+ *	Test which requests of a session with the route auto a replica gets, and which of its responses count.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "core/router/balance.h"
+#include "core/router/lock_log.h"
+#include "core/router/replica_functions.h"
+#include "core/router/split.h"
+
+#include "fixture.h"
+
+#define BYTES(text)		((QdbBytes) {(const uint8_t *) (text), sizeof(text)})
+
+static const QdbSplitFacts idle = {.status = 'I',.has_primary = true};
+static const QdbSplitFacts in_block = {.status = 'T',.away = true};
+static QdbLessons lessons;
+
+static QdbSurvey
+query(const char *text)
+{
+	QdbSurvey	survey = {0};
+
+	CHECK(!qdb_survey_message(&survey, 'Q', (QdbBytes) {(const uint8_t *) text, strlen(text) + 1}, text));
+	return survey;
+}
+
+static bool
+offers(const char *text, QdbSplitFacts facts)
+{
+	QdbSurvey	survey = query(text);
+
+	return qdb_offers_request(&survey, &facts, &lessons);
+}
+
+static void
+only_reads_are_offered(void)
+{
+	CHECK(offers("/* c */ SELECT 1", idle) && offers("(TABLE t)", idle) && offers("begin", idle));
+	CHECK(!offers("UPDATE t SET x = 1", idle) && !offers("SET a.b = 1", in_block));
+	CHECK(!offers(";", idle) && offers(";", in_block) && offers("COMMIT", in_block));
+	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I'}));
+	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I',.has_primary = true,.is_tied = true}));
+	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'T',.has_primary = true}));
+	CHECK(!offers("ROLLBACK", (QdbSplitFacts) {.status = 'E',.away = true}));
+	CHECK(!offers("BEGIN", (QdbSplitFacts) {.status = 'I',.has_primary = true,.writing_blocks = QDB_WRITING_BLOCKS}));
+}
+
+static void
+a_request_must_be_whole(void)
+{
+	QdbSurvey	survey = {0};
+	QdbSurvey	other;
+
+	CHECK(qdb_survey_message(&survey, 'P', BYTES("s\0SELECT 1"), "SELECT 1"));
+	CHECK(qdb_survey_message(&survey, 'B', BYTES("\0s"), NULL) && !survey.executes);
+	CHECK(qdb_survey_message(&survey, 'E', BYTES(""), NULL) && survey.executes);
+	CHECK(qdb_survey_message(&survey, 'C', BYTES("S"), NULL) && qdb_survey_message(&survey, 'C', BYTES("Pp"), NULL));
+	CHECK(!qdb_offers_request(&survey, &idle, &lessons));
+	other = survey;
+	CHECK(!qdb_survey_message(&other, 'C', BYTES("Ss"), NULL) && !other.complete);
+	CHECK(!qdb_survey_message(&other, 'B', BYTES("\0unknown"), NULL) && !other.complete);
+	CHECK(!qdb_survey_message(&other, 'F', BYTES(""), NULL) && !other.complete);
+	CHECK(!qdb_survey_message(&other, 'Q', BYTES("SELECT 1"), "SELECT 1") && !other.complete);
+	other.messages = QDB_SPLIT_MESSAGES;
+	CHECK(!qdb_survey_message(&other, 'S', BYTES(""), NULL) && !other.complete);
+	other = (QdbSurvey) {.bytes = QDB_SPLIT_BYTES};
+	CHECK(!qdb_survey_message(&other, 'S', BYTES(""), NULL) && !other.complete);
+	CHECK(!qdb_survey_message(&survey, 'S', BYTES(""), NULL) && qdb_offers_request(&survey, &idle, &lessons));
+}
+
+static int
+skips_after_decline(void)
+{
+	int			skips = 0;
+
+	qdb_learn(&lessons, query("SELECT f(1, 'a')").key, true);
+	while (skips <= QDB_MAX_SKIPS && !offers("SELECT f(-22, 'bc')", idle))
+		skips++;
+	return skips;
+}
+
+static void
+declined_statements_are_skipped(void)
+{
+	for (int skips = QDB_FIRST_SKIPS; skips <= QDB_MAX_SKIPS; skips *= 2)
+		CHECK(skips_after_decline() == skips);
+	CHECK(skips_after_decline() == QDB_MAX_SKIPS);
+	qdb_learn(&lessons, query("SELECT f(1, 'a')").key, false);
+	CHECK(skips_after_decline() == QDB_FIRST_SKIPS);
+}
+
+static QdbResponseVerdict
+judge_note(QdbResponse *response, QdbNote note)
+{
+	uint8_t		body[256];
+	uint32_t	length = sizeof(body);
+
+	CHECK(qdb_note_encode(&note, body, &length));
+	return qdb_judge_response(response, QDB_NOTE, length + 5, (QdbBytes) {body, length});
+}
+
+static QdbResponseVerdict
+judge_error(QdbBytes error)
+{
+	QdbResponse response = {.vouched = true};
+	QdbResponseVerdict verdict = qdb_judge_response(&response, 'E', error.length + 5, error);
+
+	return verdict != QDB_RESPONSE_PENDING ? verdict : qdb_judge_response(&response, 'Z', 6, BYTES(""));
+}
+
+static void
+a_replica_must_vouch(void)
+{
+	QdbResponse response = {0};
+
+	CHECK(qdb_judge_response(&response, 'Z', 6, BYTES("")) == QDB_RESPONSE_DECLINED);
+	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_READING}) == QDB_RESPONSE_PENDING);
+	CHECK(qdb_judge_response(&response, 'Z', 6, BYTES("")) == QDB_RESPONSE_ACCEPTED);
+	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_HOLDS}) == QDB_RESPONSE_PENDING);
+	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_HOLDS,.holds.pins = QDB_PIN_SEED}) == QDB_RESPONSE_UNFIT);
+	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_WANT}) == QDB_RESPONSE_UNFIT);
+	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_LEAVE}) == QDB_RESPONSE_STALLED);
+	CHECK(qdb_judge_response(&response, 'D', QDB_SPLIT_BYTES, BYTES("")) == QDB_RESPONSE_UNFIT);
+	CHECK(judge_error(BYTES("VERROR\0C25006\0")) == QDB_RESPONSE_DECLINED);
+	CHECK(judge_error(BYTES("VERROR\0C57014\0")) == QDB_RESPONSE_ACCEPTED);
+	CHECK(judge_error(BYTES("VFATAL\0C40001\0")) == QDB_RESPONSE_UNFIT);
+	CHECK(judge_error(BYTES("VFATAL\0C25P03\0")) == QDB_RESPONSE_FINAL);
+}
+
+static void
+state_stays_on_the_primary(void)
+{
+	const uint8_t kinds[] = {QDB_NOTE_SETTINGS, QDB_NOTE_HOLDS, QDB_NOTE_SEEN, QDB_NOTE_SHAPE};
+
+	for (int i = 0; i < 4; i++)
+		CHECK(qdb_is_relayed_from_replica(QDB_NOTE, (QdbBytes) {&kinds[i], 1}) == (kinds[i] == QDB_NOTE_SHAPE));
+	CHECK(!qdb_is_relayed_from_replica('S', BYTES("")) && qdb_is_relayed_from_replica('D', (QdbBytes) {kinds, 1}));
+}
+
+static void
+the_floor_follows_the_latest_primary(void)
+{
+	QdbReadFloor floor = {0};
+
+	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 50});
+	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 40});
+	qdb_raise_read_floor(&floor, 1, (QdbCommitEnd) {1, 90});
+	CHECK(floor.position.lsn == 50);
+	qdb_raise_read_floor(&floor, 3, (QdbCommitEnd) {3, 45});
+	CHECK(qdb_has_reached((QdbCommitEnd) {3, 45}, floor.position));
+	CHECK(!qdb_has_reached((QdbCommitEnd) {3, 44}, floor.position));
+	CHECK(!qdb_has_reached((QdbCommitEnd) {2, 50}, floor.position));
+}
+
+static void
+exclusive_locks_are_found(void)
+{
+	static QdbLockLog log;
+
+	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 0}));
+	qdb_log_lock(&log, (QdbLoggedLock) {1, 7, 100});
+	qdb_log_lock(&log, (QdbLoggedLock) {1, 8, 90});
+	CHECK(qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 100}));
+	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 101}));
+	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {2, 7, 0}));
+	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 9, 0}));
+	for (int i = 0; i < QDB_LOGGED_LOCKS; i++)
+		qdb_log_lock(&log, (QdbLoggedLock) {1, 8, 200});
+	CHECK(qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 100}));
+	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 201}));
+}
+
+static void
+only_listed_functions_run(void)
+{
+	CHECK(qdb_builtin_runs_on_replica("int4pl", 'i') && qdb_builtin_runs_on_replica("drandom", 'v'));
+	CHECK(qdb_builtin_runs_on_replica("now", 's') && qdb_builtin_runs_on_replica("timestamptz_trunc", 's'));
+	CHECK(qdb_builtin_runs_on_replica("pg_table_is_visible", 's') && !qdb_builtin_runs_on_replica("nowhere", 's'));
+	CHECK(!qdb_builtin_runs_on_replica("pg_backend_pid", 's') && !qdb_builtin_runs_on_replica("xid_age", 's'));
+	CHECK(!qdb_builtin_runs_on_replica("nextval_oid", 'v') && !qdb_builtin_runs_on_replica("ts_stat1", 'v'));
+	CHECK(qdb_library_runs_on_replica("$libdir/x", 'i') && qdb_library_runs_on_replica("$libdir/pg_trgm", 's'));
+	CHECK(!qdb_library_runs_on_replica("$libdir/x", 's') && !qdb_library_runs_on_replica("$libdir/pg_trgm", 'v'));
+}
+
+static void
+the_primary_precedes_a_distant_replica(void)
+{
+	const QdbReadTarget targets[] = {{.replica = true,.local = true,.shunned = true}, {.replica = true}};
+
+	CHECK(qdb_choose_nearby_replica(targets, 2, true, 0) == -1);
+	CHECK(qdb_choose_nearby_replica(targets, 2, false, 0) == 1);
+}
+
+static const Test tests[] = {
+	TEST(only_reads_are_offered),
+	TEST(a_request_must_be_whole),
+	TEST(declined_statements_are_skipped),
+	TEST(a_replica_must_vouch),
+	TEST(state_stays_on_the_primary),
+	TEST(the_floor_follows_the_latest_primary),
+	TEST(exclusive_locks_are_found),
+	TEST(only_listed_functions_run),
+	TEST(the_primary_precedes_a_distant_replica),
+};
+
+int
+main(void)
+{
+	return run_tests(tests, (int) (sizeof(tests) / sizeof(tests[0])));
+}
