@@ -31,6 +31,7 @@ sub on_replica
 	$c->wait_for(
 		sub {
 			$self->ask('ROLLBACK') if $answer && $answer !~ /Z:I$/;
+			$self->sql('SHOW port') if $answer;    # replaces the mark of the last attempt
 			$answer = $self->put($_)->answer for @requests;
 			die "the session has ended: $answer $self->{error}" if $answer !~ /Z:.$/;
 			return $c->sql($c->await_primary, $ran) == 0;

@@ -5,6 +5,7 @@
 #	QuantaClient		a write load, and sessions that report only SQLSTATEs
 #	QuantaSession		a routed session that shows every message
 #	QuantaAsyncSession	the same, with requests that can be left waiting
+#	QuantaAuto			a QuantaSession with the route auto
 package QuantaProtocol;
 
 use strict;

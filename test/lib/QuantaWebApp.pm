@@ -12,6 +12,8 @@
 #	stored	the result of that query
 #	migrate	is given the number of the round, 1 or 2, and changes the schema
 #	writes	INSERT statements for the other region, by "table.column"; that column gets the value MARK
+#
+# With $in_standby_region, check() instead runs the application in a standby region, with the route auto.
 package QuantaWebApp;
 
 use strict;
@@ -21,26 +23,46 @@ use File::Temp qw(tempdir);
 use IO::Socket::INET;
 use IPC::Run;
 use JSON::PP qw(decode_json encode_json);
+use QuantaAuto;
 use QuantaCluster;
 use QuantaPeers;
+use QuantaRegions;
 use Test::More;
 use Time::HiRes qw(sleep);
+
+our $in_standby_region = 0;
+
+sub start_standby_region
+{
+	my ($port) = QuantaCluster::free_ports(1);
+	my $c = QuantaRegions->new_cluster(regions => [ eu => 3, us => 1 ], conf => 'hot_standby_feedback = on',
+		conf_of => sub { $_[0] == 4 ? "quantadb.router_auto_port = $port\nquantadb.read_consistency = session\n" : '' });
+	$c->await_routers(4);
+	$c->sql(1, 'CREATE ROLE app LOGIN; ALTER DATABASE postgres OWNER TO app');
+	return (c => $c, auto_port => $port, home => 'us');
+}
+
+sub start_peers
+{
+	my $p = QuantaPeers->new(conf => "quantadb.peer_timeout = 10min\nquantadb.compare_interval = 10min\n");
+	$p->sql_all('CREATE ROLE app LOGIN; ALTER DATABASE postgres OWNER TO app');
+	return (p => $p, c => $p->cluster('eu'), home => 'eu');
+}
 
 # Starts two regions that are not yet peers.  $app->{package} is the directory of the application.
 sub new
 {
 	my ($class, $name) = @_;
 	my $package = ($ENV{QUANTADB_WEB_APPS} // '') . "/$name";
-	QuantaPeers::skip_unless_supported();
+	QuantaPeers::skip_unless_supported() if !$in_standby_region;
 	plan(skip_all => "$name is not available") if !$ENV{QUANTADB_WEB_APPS} || !-d $package;
-	my $p = QuantaPeers->new(conf => "quantadb.peer_timeout = 10min\nquantadb.compare_interval = 10min\n");
-	$p->sql_all('CREATE ROLE app LOGIN; ALTER DATABASE postgres OWNER TO app');
-	return bless { p => $p, package => $package, home => 'eu', port => (QuantaCluster::free_ports(1))[0],
+	my %servers = $in_standby_region ? start_standby_region() : start_peers();
+	return bless { %servers, package => $package, port => (QuantaCluster::free_ports(1))[0],
 		dir => tempdir('app-XXXXXX', DIR => $ENV{TMPDIR} || '/tmp'), acknowledged => {} }, $class;
 }
 
 sub url { my ($self) = @_; return "http://127.0.0.1:$self->{port}" }
-sub database_port { my ($self) = @_; return $self->{p}->cluster($self->{home})->node(1)->{sql} }
+sub database_port { my ($self) = @_; return $self->{auto_port} // $self->{p}->cluster($self->{home})->node(1)->{sql} }
 sub other_region { my ($self) = @_; return ($self->{p}->others($self->{home}))[0] }
 
 # Creates or replaces a file in the application's directory, and returns its path.
@@ -112,13 +134,14 @@ sub form { my (%fields) = @_; return map { ('--form-string', "$_=$fields{$_}") }
 
 sub visit
 {
-	my ($self, $name) = @_;
+	my ($self, $name, $before) = @_;
 	my $server = $self->start('server.log', $self->{server}->());
 	my $listens = sub { IO::Socket::INET->new("127.0.0.1:$self->{port}") };
 	unlink "$self->{dir}/cookies";
 	my $succeeded = eval {
-		$self->{p}->cluster('eu')->wait_for(sub { $server->reap_nb; !$server->pumpable || $listens->() },
+		$self->{c}->wait_for(sub { $server->reap_nb; !$server->pumpable || $listens->() },
 			600, 'the application listens');
+		$before->() if $before;
 		$self->{visit}->($name);
 		1;
 	};
@@ -126,8 +149,9 @@ sub visit
 	$server->kill_kill(grace => 120);
 	die $error, substr(QuantaCluster::slurp("$self->{dir}/server.log"), -4000) if !$succeeded;
 	push @{ $self->{visitors} }, $name;
-	return is($self->{p}->sql($self->{home}, $self->traces($name)), $self->{stored},
-		"the visit \"$name\" works in $self->{home}");
+	my $stored = $self->{p} ? $self->{p}->sql($self->{home}, $self->traces($name)) :
+	  $self->{c}->sql($self->{c}->await_primary, $self->traces($name));
+	return is($stored, $self->{stored}, "the visit \"$name\" works in $self->{home}");
 }
 
 sub traces { my ($self, $name) = @_; return "SET search_path = $self->{schema}; " . $self->{traces} =~ s/NAME/$name/gr }
@@ -211,11 +235,26 @@ sub compare
 	return;
 }
 
+# The share excludes the installation, which reads little but the catalogs.
+sub check_standby_region
+{
+	my ($self) = @_;
+	my $c = $self->{c};
+	my $before = QuantaAuto->counts($c, 4);
+	$self->visit('plain');
+	my $after = QuantaAuto->counts($c, 4);
+	my ($near, $far) = map { $after->{$_} - $before->{$_} } qw(replica_read primary_read);
+	diag(sprintf('%d of %d read-only transactions ran on the replica', $near, $near + $far));
+	cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
+	return $self->visit('moved', sub { $c->kill_all($c->await_primary); $c->await_primary });
+}
+
 sub check
 {
 	my ($self, %steps) = @_;
 	@$self{ keys %steps } = values %steps;
 	$self->{install}->();
+	return $self->check_standby_region if $in_standby_region;
 	$self->visit('plain');
 	$self->share;
 	$self->visit('shared');

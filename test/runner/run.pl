@@ -117,6 +117,13 @@ sub prepare
 	build_releases("$work/releases_on_18", 18, grep { $_->{on_18} } @tests) if $server_env{QUANTADB_NEW_BINDIR};
 	$server_env{QUANTADB_17_BINDIR} ||= output_of(qw(test/scripts/other_postgres.sh 17))
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_17_BINDIR/ } @tests;
+	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_SUITES/ } @tests)
+	{
+		my $source = output_of(qw(bash test/scripts/source.sh)) or die "PostgreSQL's source is not available\n";
+		run_or_die('cp', '-r', "$source/src/test", $server_env{QUANTADB_SUITES} = "$work/suites");
+		run_or_die(qw(gcc -O1 -fPIC -shared -w), '-I' . output_of($pg_config, '--includedir-server'),
+			'-o', "$work/suites/regress/regress.so", "$work/suites/regress/regress.c");
+	}
 	$server_env{QUANTADB_WEB_APPS} ||= output_of('test/scripts/web_apps.sh')
 	  if any { $_->{file} && Schedule::read_file($_->{file}) =~ /^use QuantaWebApp\b/m } @tests;
 	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /QUANTADB_RULES_LIBRARY/ } @tests)

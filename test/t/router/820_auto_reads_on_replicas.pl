@@ -18,14 +18,20 @@ SQL
 my $s = QuantaAuto->new($c, 1);
 my $marks = 0;
 
-# These return the answer to the query.
-sub read_there { my ($sql, @before) = @_; $marks++; return $s->on_replica("m$marks", map { query($_) } @before, "$sql --m$marks") }
+# Returns the answer to the query.
+sub read_there
+{
+	my ($sql, @before) = @_;
+	$marks++;
+	return $s->on_replica("m$marks", map { query($_) } @before, "$sql --m$marks");
+}
+
 sub extended { my ($name, $sql) = @_; return parse($name, $sql) . execute($name) . sync }
 
 is(read_there('TABLE t'), 'T D:1 C:SELECT 1 Z:I', 'a replica answers a read');
 $c->sql(1, 'UPDATE t SET x = 2');
 is($s->sql('TABLE t'), 2, 'which sees the commit of another session');
-is($s->ask('TABLE t; SELECT writes()'), 'T D:2 C:SELECT 1 T D:1 C:SELECT 1 Z:I', 'a SELECT that writes is answered once');
+is($s->ask('TABLE t; SELECT writes()'), 'T D:2 C:SELECT 1 T D:1 C:SELECT 1 Z:I', 'a writing SELECT is answered once');
 is($s->sql('SELECT count(*) FROM log'), 1, 'and writes once');
 is($s->sql(q{SELECT nextval('s')}) . $s->sql('SELECT last_value FROM s') . $s->sql('SELECT lastval()'), 111,
 	'sequences are those of the primary');
@@ -39,7 +45,8 @@ $s->sql('DISCARD ALL');
 
 read_there('TABLE t');
 $s->sql(q{SET TimeZone = 'Asia/Tokyo'; SET ROLE reader});
-like(read_there(q{SELECT current_user, 'epoch'::timestamptz}), qr/D:reader\|1970-01-01 09:/, 'settings reach the replica');
+like(read_there(q{SELECT current_user, 'epoch'::timestamptz}), qr/D:reader\|1970-01-01 09:/,
+	'settings reach the replica');
 $s->sql('RESET ROLE');
 like(read_there('SELECT current_user'), qr/D:postgres /, 'and so does RESET');
 is($s->{reported}{default_transaction_read_only}, 'off', 'reported parameters are those of the primary');
@@ -69,8 +76,8 @@ is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'it fails if an exc
 is($s->ask('ROLLBACK') . $c->sql(1, 'SELECT count(*) FROM altered'), 'C:ROLLBACK Z:I0', 'and stores nothing');
 
 read_there('TABLE t', 'BEGIN');
-is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'), 'E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I',
-	'an error fails the block');
+is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'),
+	'E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I', 'an error fails the block');
 
 my $near = QuantaAuto->new($c, 1, 'read_consistency=session');
 $near->on_replica('near', query('TABLE t --near'));

@@ -12,7 +12,12 @@ $c->sql(1, 'CREATE TABLE t (x int); CREATE TABLE fixed AS SELECT 1 AS x');
 my $s = QuantaAuto->new($c, 2, 'read_consistency=session');
 my $marks = 0;
 
-sub read_there { my (@before) = @_; $marks++; return $s->on_replica("m$marks", map { query($_) } @before, "TABLE fixed --m$marks") }
+sub read_there
+{
+	my (@before) = @_;
+	$marks++;
+	return $s->on_replica("m$marks", map { query($_) } @before, "TABLE fixed --m$marks");
+}
 
 read_there();
 $c->sql($_, 'SELECT pg_wal_replay_pause()') for 2, 3;
@@ -27,15 +32,16 @@ for my $i (2, 3)
 	$c->start($i);
 	$c->wait_complete;
 }
-is($s->ask('INSERT INTO t VALUES (2)') . $s->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'a block survives its replica');
+is($s->ask('INSERT INTO t VALUES (2)') . $s->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I',
+	'a block survives its replica');
 
 $s = QuantaAuto->new($c, 2);
 $s->sql(q{SET application_name = 'kept'});
 read_there();
 $c->sql(2, q{ALTER SYSTEM SET quantadb.router_release_after = '100ms'});
 $c->sql(2, 'SELECT pg_reload_conf()');
-$c->sql_becomes($_, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'kept'}, 0, "the pool releases it on n$_")
-  for $c->all;
+$c->sql_becomes($_, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'kept'}, 0,
+	"the pool releases it on n$_") for $c->all;
 $c->sql(2, 'ALTER SYSTEM RESET quantadb.router_release_after');
 $c->sql(2, 'SELECT pg_reload_conf()');
 is($s->sql('SHOW application_name'), 'kept', 'a released session continues');

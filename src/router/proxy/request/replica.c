@@ -37,9 +37,14 @@ judge(QdbSession *session, QdbMessage *last)
 	const QdbSocket *server = &session->link.socket;
 	QdbResponseVerdict verdict = QDB_RESPONSE_PENDING;
 
-	while (verdict == QDB_RESPONSE_PENDING && response->length < server->in.length &&
-		   qdb_peek_message((QdbBytes) {server->in.data + response->length, server->in.length - response->length}, last))
+	while (verdict == QDB_RESPONSE_PENDING && response->length < server->in.length)
+	{
+		QdbBytes	rest = {server->in.data + response->length, server->in.length - response->length};
+
+		if (!qdb_peek_message(rest, last))
+			break;
 		verdict = qdb_judge_response(response, last->type, last->size, last->body);
+	}
 	return verdict == QDB_RESPONSE_PENDING && server->read_closed ? QDB_RESPONSE_UNFIT : verdict;
 }
 

@@ -321,11 +321,12 @@ qdb_file_session(QdbSession *session)
 	QdbFiling  *filing = &session->filing;
 	uint32		classes = classify(session);
 	QdbServer  *server = session->queue.server;
+	bool		away = qdb_is_away(session);
 
 	if (session->split != NULL)
-		file_replica_link(filing, qdb_is_away(session) ? &session->link : &session->split->spare);
+		file_replica_link(filing, away ? &session->link : &session->split->spare);
 	if ((classes & BIT(QDB_CLASS_LINKED)) != 0)
-		server = find_server(filing->server, qdb_is_away(session) ? session->split->spare.member : session->link.member);
+		server = find_server(filing->server, away ? session->split->spare.member : session->link.member);
 	if (server != filing->server)
 	{
 		set_classes(session, filing->classes & (BIT(QDB_CLASS_LINKED) - 1));
