@@ -10,6 +10,8 @@
 
 #include "router/backend/session/session.h"
 
+#include "storage/lockdefs.h"
+
 /* ---- track.c ---- */
 extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
 extern void qdb_undo_login_trigger(void);

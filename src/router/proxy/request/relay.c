@@ -168,7 +168,7 @@ relay_client_input(QdbSession *session)
 		else
 		{
 			if (session->split != NULL && !session->request.open && qdb_begins_client_request(message.type))
-				qdb_route_request(session);
+				qdb_choose_link(session);
 			if (!handle_client_message(session, &message))
 				return;
 			client->rest = message.size;

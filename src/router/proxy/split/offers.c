@@ -51,7 +51,7 @@ is_tied(const QdbSession *session)
 }
 
 void
-qdb_route_request(QdbSession *session)
+qdb_choose_link(QdbSession *session)
 {
 	QdbSplit   *split = session->split;
 	QdbSplitFacts facts = {.status = session->state.status,.away = qdb_is_away(session)};

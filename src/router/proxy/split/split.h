@@ -34,7 +34,7 @@ extern QdbCommitEnd qdb_position_for_replica(const QdbSession *session);
 /* ---- offers.c ---- */
 
 /* Chooses the link for the request with which the client's input begins. */
-extern void qdb_route_request(QdbSession *session);
+extern void qdb_choose_link(QdbSession *session);
 extern void qdb_note_declined(QdbSession *session);
 
 /* Called at ReadyForQuery, while the session still has the status from before the request. */
