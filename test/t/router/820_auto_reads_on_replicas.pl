@@ -77,7 +77,7 @@ is($s->ask('ROLLBACK') . $c->sql(1, 'SELECT count(*) FROM altered'), 'C:ROLLBACK
 
 read_there('TABLE t', 'BEGIN');
 is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'),
-	'E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I', 'an error fails the block');
+	'T E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I', 'an error fails the block');
 
 my $near = QuantaAuto->new($c, 1, 'read_consistency=session');
 $near->on_replica('near', query('TABLE t --near'));

@@ -18,8 +18,10 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
-#include "server/hooks.h"
+#include "server/settings.h"
 #include "storage/ipc.h"
+#include "tcop/tcopprot.h"
+#include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -33,28 +35,29 @@
 
 bool		qdb_is_reader = false;
 
-static emit_log_hook_type next_log;
-static bool is_declining = false;
 static bool calls_user_code = false;	/* in this request */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
 
+/* This error is routine, so it is logged like a message of level DEBUG1. */
 pg_noreturn static void
 decline(const char *what, const char *name)
 {
-	is_declining = true;
-	ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					errmsg("leaving a request to the primary because of %s \"%s\"", what, name != NULL ? name : "")));
-	pg_unreachable();
-}
+	int			level = qdb_log_level;
 
-/* Our error is routine, so it is logged like a message of level DEBUG1. */
-static void
-on_log(ErrorData *error)
-{
-	if (is_declining && error->elevel == ERROR && !message_level_is_interesting(DEBUG1))
-		error->output_to_server = false;
-	else if (next_log != NULL)
-		next_log(error);
+	if (level > DEBUG1)
+		qdb_log_level = FATAL;
+	PG_TRY();
+	{
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("leaving a request to the primary because of %s \"%s\"", what, name != NULL ? name : "")));
+	}
+	PG_FINALLY();
+	{
+		qdb_log_level = level;
+	}
+	PG_END_TRY();
+	pg_unreachable();
 }
 
 pg_noreturn static void
@@ -94,7 +97,6 @@ qdb_become_reader(void)
 {
 	qdb_is_reader = true;
 	qdb_read_elsewhere = qdb_give_up_reading;
-	qdb_wrap_log(QDB_LAYER_ROUTED_SESSION, on_log, &next_log);
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	RegisterXactCallback(on_transaction, NULL);
 }
@@ -276,7 +278,7 @@ qdb_report_reading(char status)
 	QdbNote		note = {.kind = QDB_NOTE_READING};
 	QdbReading *reading = &note.reading;
 
-	is_declining = calls_user_code = false;
+	calls_user_code = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
 	if (qdb_move_prepares_statements() || qdb_read_consistency == QDB_READ_EVENTUAL)
