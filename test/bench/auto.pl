@@ -1,4 +1,4 @@
-# What the route auto gains with 95% reads, beside Pgpool-II, what it costs writers, and how fast a distant region reads.
+# What the route auto gains with 95% reads, beside Pgpool-II, what it costs writers, and how fast a region reads.
 use strict;
 use warnings;
 use QuantaNet;
@@ -23,7 +23,12 @@ sub rate
 	return ($said =~ /tps = ([\d.]+)/)[0] // die "pgbench reported no rate: $said";
 }
 
-sub script { my ($c, $name, $text) = @_; QuantaCluster::append_file("$c->{dir}/$name", $text); return "$c->{dir}/$name" }
+sub script
+{
+	my ($c, $name, $text) = @_;
+	QuantaCluster::append_file("$c->{dir}/$name", $text);
+	return "$c->{dir}/$name";
+}
 
 # Returns its process and its connection string.  Nodes 1 to 5 have data.
 sub start_pgpool

@@ -36,7 +36,7 @@ sub start_standby_region
 {
 	my ($port) = QuantaCluster::free_ports(1);
 	my $c = QuantaRegions->new_cluster(regions => [ eu => 3, us => 1 ], conf => 'hot_standby_feedback = on',
-		conf_of => sub { $_[0] == 4 ? "quantadb.router_auto_port = $port\nquantadb.read_consistency = session\n" : '' });
+		conf_of => sub { $_[0] == 4 ? "quantadb.router_auto_port = $port\nquantadb.read_consistency = session" : '' });
 	$c->await_routers(4);
 	$c->sql(1, 'CREATE ROLE app LOGIN; ALTER DATABASE postgres OWNER TO app');
 	return (c => $c, auto_port => $port, home => 'us');

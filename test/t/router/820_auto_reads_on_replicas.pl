@@ -63,7 +63,7 @@ my ($began) = read_there('SELECT now() FROM t', 'BEGIN READ WRITE') =~ /D:(.*) C
 $c->sql(1, 'UPDATE t SET x = 3');
 is($s->ask('INSERT INTO log SELECT x FROM t RETURNING x, now()'), "T D:3|$began C:INSERT 0 1 Z:T",
 	'a block continues on the primary, although a row that it has read has changed');
-is($s->ask('COMMIT') . $c->sql(1, 'SELECT sum(x) FROM log'), 'C:COMMIT Z:I5', 'and commits');
+is($s->ask('COMMIT') . ' ' . $c->sql(1, 'SELECT sum(x) FROM log'), 'C:COMMIT Z:I 5', 'and commits');
 
 read_there('TABLE altered', 'BEGIN READ ONLY');
 is($s->sql(q{SELECT mode FROM pg_locks WHERE relation = 'altered'::regclass}), 'AccessShareLock', 'it keeps its locks');
@@ -73,7 +73,7 @@ $s->sql('ROLLBACK');
 read_there('TABLE altered', 'BEGIN');
 $c->sql(1, 'BEGIN; LOCK altered; COMMIT');
 is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'it fails if an exclusive lock has overtaken it');
-is($s->ask('ROLLBACK') . $c->sql(1, 'SELECT count(*) FROM altered'), 'C:ROLLBACK Z:I0', 'and stores nothing');
+is($s->ask('ROLLBACK') . $s->sql('SELECT count(*) = 0 FROM altered'), 'C:ROLLBACK Z:It', 'and stores nothing');
 
 read_there('TABLE t', 'BEGIN');
 is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'),

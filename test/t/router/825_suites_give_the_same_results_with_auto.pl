@@ -23,7 +23,8 @@ sub results
 {
 	my ($route) = @_;
 	my ($port) = QuantaCluster::free_ports(1);
-	my $c = QuantaCluster->new_cluster(n => 3, conf_of => sub { $_[0] == 1 ? "quantadb.router_auto_port = $port" : '' },
+	my $c = QuantaCluster->new_cluster(n => 3,
+		conf_of => sub { $_[0] == 1 ? "quantadb.router_auto_port = $port" : '' },
 		conf => "max_prepared_transactions = 10\nmax_connections = 80\nhot_standby_feedback = on\n"
 		  . "synchronize_seqscans = off\nallow_in_place_tablespaces = on\nquantadb.router_safe_libraries = 'regress'");
 	my %results;
@@ -31,7 +32,8 @@ sub results
 	for ([qw(regress pg_regress parallel_schedule)], [qw(isolation pg_isolation_regress isolation_schedule)])
 	{
 		my ($suite, $program, $schedule) = @$_;
-		IPC::Run::run([ "$libraries/pgxs/src/test/$suite/$program", "--inputdir=$suites/$suite", "--outputdir=$work/out",
+		IPC::Run::run([ "$libraries/pgxs/src/test/$suite/$program",
+			"--inputdir=$suites/$suite", "--outputdir=$work/out",
 			"--bindir=$ENV{PG_BINDIR}", "--dlpath=$work", qw(--host=127.0.0.1 --user=postgres --max-connections=4),
 			'--port=' . ($route eq 'auto' ? $port : $c->node(1)->{sql}), "--schedule=$suites/$suite/$schedule" ],
 			'>&', "$work/$route-$suite.log");
