@@ -11,11 +11,10 @@
 
 #include <limits.h>
 
-#include "access/xlog.h"
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 
-#include "cluster/election/preparation.h"
+#include "cluster/election/election.h"
 #include "core/backlog/throttle.h"
 #include "server/interrupts.h"
 

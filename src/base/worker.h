@@ -25,6 +25,15 @@ extern void qdb_register_ending(void);
 extern void qdb_prepare_early_shutdown(bool member);
 extern void qdb_notice_recovery(void);
 
+/* self_restart.c: called by the postmaster before it starts any child, and after qdb_register_ending(). */
+extern void qdb_prepare_self_restart(void);
+
+/* Begins a fast shutdown, after which the server starts again.  False with errno set. */
+extern bool qdb_restart_server(void);
+
+/* Makes a shutdown fast (SIGINT) or immediate (SIGQUIT).  A restart that this process requested still follows. */
+extern bool qdb_escalate_shutdown(int signo);
+
 typedef struct QdbWorker
 {
 	const char *name;
@@ -53,6 +62,9 @@ extern void qdb_register_workers(void);
  */
 extern void qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot);
 extern bool qdb_worker_shutdown_requested(void);
+
+/* Does a process of this server show one of these wait events? */
+extern bool qdb_any_process_waits(const uint32 *events, int count);
 
 /* Sleeps until the latch is set or the time has passed, then checks for interrupts. */
 extern void qdb_nap(long ms, uint32 wait_event);

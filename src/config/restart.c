@@ -14,7 +14,6 @@
 
 #include "config/config.h"
 #include "base/settings/limit_change.h"
-#include "base/self_restart.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "config/steps.h"
@@ -285,12 +284,7 @@ qdb_restart_tick(void)
 		return;
 	next_us = qdb_co.now_us + TICK_US;
 	if (attempt.number != restart->number || attempt.epoch != state->epoch || attempt.passes != restart->passes)
-	{
-		memset(&attempt, 0, sizeof(attempt));
-		attempt.number = restart->number;
-		attempt.epoch = state->epoch;
-		attempt.passes = restart->passes;
-	}
+		attempt = (Attempt) {.number = restart->number,.epoch = state->epoch,.passes = restart->passes};
 	if (restart->active || restart->member == qdb_co.self.member)
 	{
 		build_view(&view);

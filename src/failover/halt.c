@@ -28,13 +28,11 @@
 #include "access/xlogrecovery.h"
 #include "common/relpath.h"
 #include "miscadmin.h"
-#include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
 
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
-#include "base/datadir/wrong_tables.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
 #include "failover/wal_files.h"

@@ -22,7 +22,6 @@
 #include "server/replay.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
-#include "storage/procsignal.h"
 #include "storage/sinvaladt.h"
 #include "utils/wait_event.h"
 
@@ -40,12 +39,9 @@ waits_for(const volatile PGPROC *proc, uint32 event)
 static bool
 startup_waits_for_barrier(void)
 {
-	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
-	{
-		if (waits_for(&ProcGlobal->allProcs[i], WAIT_EVENT_PROC_SIGNAL_BARRIER))
-			return true;
-	}
-	return false;
+	uint32		barrier = WAIT_EVENT_PROC_SIGNAL_BARRIER;
+
+	return qdb_any_process_waits(&barrier, 1);
 }
 
 /*

@@ -40,10 +40,10 @@
 #include "base/digest.h"
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
+#include "base/status.h"
 #include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
-#include "server/files.h"
 
 #define PAST_SECONDS	2		/* coarsest file timestamp resolution */
 #define SPACE_CHECK_BYTES		(16 * 1024 * 1024)	/* between free space
@@ -99,8 +99,7 @@ size_of(const char *path)
 static void
 name_files(const QdbRelationName *name, Paths *paths)
 {
-	qdb_relation_path(name->database, name->tablespace, name->relation, (ForkNumber) name->fork,
-					  name->segment, paths->own, MAXPGPATH);
+	qdb_name_segment_file(name, paths->own, MAXPGPATH);
 	snprintf(paths->staged, MAXPGPATH, QDB_CLONE_DIR "/%s", paths->own);
 	snprintf(paths->patch, MAXPGPATH, QDB_CLONE_PATCHES "/%u.%u.%u.%u.%u",
 			 name->tablespace, name->database, name->relation, name->fork, name->segment);
@@ -113,12 +112,8 @@ name_files(const QdbRelationName *name, Paths *paths)
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
 {
-	bool		has_digests = false;
+	bool		has_digests = qdb_peer_status(clone->source.member).level > QDB_LEVEL_FIRST;
 
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-		has_digests |= qdb_shared->peers[i].member == clone->source.member && qdb_shared->peers[i].level > QDB_LEVEL_FIRST;
-	LWLockRelease(qdb_shared->state_lock);
 	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
 		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }

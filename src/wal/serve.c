@@ -25,12 +25,10 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "replication/walsender.h"
-#include "storage/fd.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 #include "utils/memutils.h"
 
-#include "base/datadir/wrong_tables.h"
 #include "wal/serve_internal.h"
 
 #define QUEUED_BYTES		(1024 * 1024)

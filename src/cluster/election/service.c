@@ -19,10 +19,8 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "miscadmin.h"
 
 #include "base/router_shmem.h"
-#include "base/self_restart.h"
 #include "cluster/election/symptoms.h"
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
