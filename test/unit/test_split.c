@@ -156,6 +156,23 @@ the_floor_follows_the_latest_primary(void)
 }
 
 static void
+what_one_session_has_read_binds_all(void)
+{
+	QdbReadFloor floor = {0};
+
+	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 50});
+	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 70},.confirmed = true});
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 50);
+	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 60}});
+	qdb_note_shown(&floor, &(QdbReading) {.position = {1, 90}});
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 60);
+	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 80});
+	CHECK(floor.shown.lsn == 70);
+	qdb_raise_read_floor(&floor, 3, (QdbCommitEnd) {3, 55});
+	CHECK(floor.shown.lsn == 0 && floor.position.lsn == 55);
+}
+
+static void
 exclusive_locks_are_found(void)
 {
 	static QdbLockLog log;
@@ -201,6 +218,7 @@ static const Test tests[] = {
 	TEST(a_replica_must_vouch),
 	TEST(state_stays_on_the_primary),
 	TEST(the_floor_follows_the_latest_primary),
+	TEST(what_one_session_has_read_binds_all),
 	TEST(exclusive_locks_are_found),
 	TEST(only_listed_functions_run),
 	TEST(the_primary_precedes_a_distant_replica),

@@ -274,9 +274,9 @@ typedef struct QdbTurn
 {
 	uint8_t		kind;			/* QdbTurnKind */
 	bool		lacks_statements;
+	QdbCommitEnd floor;			/* the next request must see the commits before this */
 
 	/* For a replica. */
-	QdbCommitEnd floor;			/* to be replayed before the next request */
 	bool		drops_statements;
 	QdbBytes	settings;		/* empty if they have not changed */
 

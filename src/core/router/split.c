@@ -181,8 +181,22 @@ qdb_is_relayed_from_replica(char type, QdbBytes body)
 void
 qdb_raise_read_floor(QdbReadFloor *floor, uint64_t epoch, QdbCommitEnd position)
 {
-	if (epoch > floor->epoch || (epoch == floor->epoch && position.lsn > floor->position.lsn))
-		*floor = (QdbReadFloor) {epoch, position};
+	if (epoch > floor->epoch)
+		*floor = (QdbReadFloor) {.epoch = epoch,.position = position};
+	else if (epoch == floor->epoch && position.lsn > floor->position.lsn)
+		floor->position = position;
+}
+
+/* After a confirmed read, the primary's answer to the next strict read makes any replica catch up. */
+void
+qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading)
+{
+	if (reading->position.timeline != floor->position.timeline)
+		return;
+	if (reading->position.lsn > floor->shown.lsn)
+		floor->shown = reading->position;
+	if (!reading->confirmed)
+		qdb_raise_read_floor(floor, floor->epoch, reading->position);
 }
 
 bool

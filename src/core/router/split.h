@@ -102,9 +102,11 @@ typedef struct QdbReadFloor
 {
 	uint64_t	epoch;
 	QdbCommitEnd position;
+	QdbCommitEnd shown;			/* the most that a replica has shown, and the primary must show too */
 } QdbReadFloor;
 
 extern void qdb_raise_read_floor(QdbReadFloor *floor, uint64_t epoch, QdbCommitEnd position);
+extern void qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading);
 extern bool qdb_has_reached(QdbCommitEnd replayed, QdbCommitEnd wanted);
 
 #endif							/* QDB_CORE_ROUTER_SPLIT_H */

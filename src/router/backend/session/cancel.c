@@ -52,6 +52,12 @@ qdb_end_keeping_cancel(void)
 	keeping = false;
 }
 
+bool
+qdb_has_kept_cancel(void)
+{
+	return kept;
+}
+
 /* Called before a statement is analyzed or executed.  If a BEGIN failed, the next statement would commit by itself. */
 void
 qdb_check_kept_cancel(void)

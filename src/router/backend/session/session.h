@@ -137,6 +137,7 @@ extern void qdb_report_seen(void);
 /* ---- cancel.c ---- */
 extern void qdb_begin_keeping_cancel(void);
 extern void qdb_end_keeping_cancel(void);
+extern bool qdb_has_kept_cancel(void);
 extern void qdb_check_kept_cancel(void);
 extern void qdb_forget_kept_cancel(void);
 

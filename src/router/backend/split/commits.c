@@ -77,8 +77,12 @@ on_transaction(XactEvent event, void *arg)
 	{
 		if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
 			log_exclusive_locks();
+
+		/* A transaction without WAL changes nothing that a replica shows.  The last record of another can be old. */
+		if (XactLastRecEnd == InvalidXLogRecPtr)
+			return;
 		own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
-		pg_atomic_write_u64(own_commit, XactLastRecEnd);
+		pg_atomic_write_u64(own_commit, GetXLogInsertRecPtr());
 	}
 }
 
@@ -95,7 +99,7 @@ qdb_hides_commit_before(XLogRecPtr position)
 	{
 		XLogRecPtr	lsn = pg_atomic_read_u64(&commits->committing[i]);
 
-		if (lsn != InvalidXLogRecPtr && lsn < position)
+		if (lsn != InvalidXLogRecPtr && lsn < position && ProcGlobal->allProcs[i].databaseId == MyDatabaseId)
 			return true;
 	}
 	return false;

@@ -138,13 +138,22 @@ lock_again(const QdbReading *reading)
 	return true;
 }
 
+/*
+ * After a cancel request, the next statement fails before it reads, and the router sends the position again.  A
+ * database with Citus is never read on a replica, and a commit there can wait for the locks of our open block.
+ */
 static void
-resume_on_primary(const QdbReading *reading, char status)
+await_commits(QdbCommitEnd shown)
 {
-	while (qdb_hides_commit_before(reading->position.lsn))
-		nap();
-	if (status == 'I')
+	if (shown.timeline != GetWALInsertionTimeLine() || qdb_ask_distributed(was_in_database))
 		return;
+	while (qdb_hides_commit_before(shown.lsn) && !qdb_has_kept_cancel())
+		nap();
+}
+
+static void
+continue_block(const QdbReading *reading, char status)
+{
 	begin_block(reading);
 	if (status != 'T')
 		AbortCurrentTransaction();
@@ -174,7 +183,11 @@ take_turn(QdbBytes body)
 	if (turn->kind == QDB_TURN_REST)
 		abandon_block();
 	else if (!qdb_is_reader)
-		resume_on_primary(&turn->reading, (char) turn->status);
+	{
+		await_commits(turn->floor);
+		if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
+			continue_block(&turn->reading, (char) turn->status);
+	}
 	else
 	{
 		await_floor(turn->floor);

@@ -368,6 +368,7 @@ typedef struct QdbSplit
 	int64		opened_us;		/* when the link to the replica was begun */
 	int64		avoids_until_us;	/* no such link is begun before */
 	QdbCommitEnd floor;			/* as the replica knows it */
+	QdbCommitEnd shown;			/* what replicas have shown, as the primary knows it */
 	bool		has_new_settings;	/* which the replica lacks */
 	QdbResponse response;		/* of the replica, so far */
 	QdbBuffer	reading;		/* the last READING note */

@@ -88,6 +88,10 @@ qdb_count_split_request(QdbSession *session, char status)
 
 	if (qdb_is_away(session) && split->executes)
 		qdb_learn(&lessons, split->key, false);
+
+	/* The primary may have given up its wait. */
+	if (session->request.cancelled)
+		split->shown = (QdbCommitEnd) {0};
 	if (status != 'I')
 		return;
 	if (session->state.status != 'I' && session->stage == QDB_CLIENT_SERVED)

@@ -177,11 +177,22 @@ update_primary(QdbSession *session, QdbTurn *turn)
 	const QdbBuffer *reading = &session->split->reading;
 	QdbNote		note;
 
+	turn->floor = session->split->shown = read_floor.shown;
+	if (turn->kind != QDB_TURN_RESUME)
+		return;
 	turn->status = session->state.status;
 	if (reading->length > 0 && qdb_note_decode(reading->data, reading->length, &note))
 		turn->reading = note.reading;
 	if (turn->status != 'I')
 		qdb_count_routed(QDB_ROUTER_HANDOVERS);
+}
+
+static bool
+knows_floor(const QdbSession *session)
+{
+	if (qdb_is_away(session))
+		return qdb_has_reached(session->split->floor, read_floor.position);
+	return !session->link.splits || qdb_has_reached(session->split->shown, read_floor.shown);
 }
 
 void
@@ -190,7 +201,7 @@ qdb_give_turn(QdbSession *session)
 	QdbLink    *link = &session->link;
 	QdbTurn		turn;
 
-	if (!link->rests && (!qdb_is_away(session) || qdb_has_reached(session->split->floor, read_floor.position)))
+	if (!link->rests && knows_floor(session))
 		return;
 	turn = (QdbTurn) {.kind = link->rests ? QDB_TURN_RESUME : QDB_TURN_WAIT};
 	if (qdb_is_away(session))
@@ -217,6 +228,7 @@ qdb_take_reading_note(QdbSession *session, const QdbReading *reading, QdbBytes b
 		return;
 	qdb_buffer_clear(&session->split->reading);
 	qdb_buffer_add(&session->split->reading, body.data, body.length);
+	qdb_note_shown(&read_floor, reading);
 	if (!reading->confirmed)
 		session->state.seen = reading->position;
 }

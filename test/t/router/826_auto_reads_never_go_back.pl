@@ -1,0 +1,48 @@
+# With the route auto, no server shows less than a session of the same router has already seen.
+use strict;
+use warnings;
+use QuantaAuto;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nhot_standby_feedback = on");
+$c->await_routers(1);
+$c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x');
+my ($reader, $other) = map { QuantaAuto->new($c, 1) } 1 .. 2;
+
+sub pid_of { my ($session) = @_; return unpack('N', $session->{key}) }
+
+sub await_wait
+{
+	my ($session, $condition, $what) = @_;
+	my $pid = pid_of($session);
+	return $c->sql_becomes(1, "SELECT $condition FROM pg_stat_activity WHERE pid = $pid", 't', $what);
+}
+
+# The backend of a commit is stopped before it learns of its quorum, so only the replicas show the row.
+my $writer = QuantaSession->new($c, 1);
+$writer->sql('SET synchronous_commit = remote_apply');
+for my $i (2, 3)
+{
+	$c->sql($i, 'SELECT pg_wal_replay_pause()');
+	$c->sql_becomes($i, 'SELECT pg_get_wal_replay_pause_state()', 'paused', "n$i has paused");
+}
+$writer->put(query('INSERT INTO t VALUES (2)'));
+await_wait($writer, q{wait_event = 'SyncRep'}, 'the commit waits');
+QuantaCluster::halt(pid_of($writer));
+$c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;
+$c->sql_becomes($_, 'SELECT max(x) FROM t', 2, "n$_ shows the commit") for 2, 3;
+like($reader->on_replica('early', query('SELECT max(x) FROM t --early')), qr/D:2 /, 'a session reads it there');
+
+my $update = query('UPDATE t SET x = 3 WHERE x = 2');
+$other->put($update);
+await_wait($other, q{wait_event_type = 'Extension'}, 'another session waits for it on the primary');
+$other->cancel;
+is($other->answer, 'E:57014 Z:I', 'which a cancel request ends');
+$other->put($update);
+await_wait($other, q{wait_event_type = 'Extension'}, 'its next request waits again');
+kill 'CONT', pid_of($writer);
+is($other->answer, 'C:UPDATE 1 Z:I', 'and finds the row');
+is($writer->answer, 'C:INSERT 0 1 Z:I', 'the commit completes');
+done_testing();
