@@ -6,7 +6,8 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nhot_standby_feedback = on");
+my $c = QuantaCluster->new_cluster(n => 3,
+	conf => "autovacuum = off\nhot_standby_feedback = on\nwal_writer_delay = 10s");
 $c->await_routers(1);
 $c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x');
 my ($reader, $other) = map { QuantaAuto->new($c, 1) } 1 .. 2;
@@ -45,4 +46,15 @@ await_wait($other, q{wait_event_type = 'Extension'}, 'its next request waits aga
 kill 'CONT', pid_of($writer);
 is($other->answer, 'C:UPDATE 1 Z:I', 'and finds the row');
 is($writer->answer, 'C:INSERT 0 1 Z:I', 'the commit completes');
+
+# A session has seen a commit on the primary that the replicas do not show yet.
+$writer->sql('SET synchronous_commit = off');
+my $near = QuantaAuto->new($c, 1, 'read_consistency=session');
+$near->on_replica('near', query('TABLE t --near'));
+for my $x (4 .. 6)
+{
+	$writer->sql("INSERT INTO t VALUES ($x)");
+	is($near->sql('SELECT max(x) FROM t WHERE NOT pg_is_in_recovery()'), $x, 'the primary shows an unflushed commit');
+	is($near->sql('SELECT max(x) FROM t'), $x, 'and so does the next read');
+}
 done_testing();

@@ -6,6 +6,8 @@
  * A replica shows a commit as soon as it has replayed the record.  The primary shows it only when its backend has
  * learned of the quorum.  So each backend publishes that it is committing.
  *
+ * The primary shows a commit that waits for no quorum before any replica has it.  So the latest one is published too.
+ *
  * Locks on a replica delay nothing on the primary.  So each transaction logs its ACCESS EXCLUSIVE locks before it
  * commits or is prepared.  A lock that it has released before, as VACUUM does, has protected no change.
  *
@@ -25,6 +27,7 @@ typedef struct Commits
 {
 	slock_t		mutex;			/* protects locks */
 	QdbLockLog	locks;
+	pg_atomic_uint64 unconfirmed;	/* the end of the latest commit that became visible without a quorum */
 
 	/* Indexed like PGPROCs.  The commit record begins at or after this position; 0 if there is none. */
 	pg_atomic_uint64 committing[FLEXIBLE_ARRAY_MEMBER];
@@ -43,6 +46,7 @@ qdb_commits_shmem(bool starts)
 	if (!is_new)
 		return;
 	SpinLockInit(&commits->mutex);
+	pg_atomic_init_u64(&commits->unconfirmed, 0);
 	for (int i = 0; i < MaxBackends; i++)
 		pg_atomic_init_u64(&commits->committing[i], 0);
 }
@@ -63,14 +67,29 @@ log_exclusive_locks(void)
 	}
 }
 
+static void
+publish_if_unconfirmed(XLogRecPtr end)
+{
+	uint64		known;
+
+	if (qdb_shared == NULL || !qdb_shared->member || end <= pg_atomic_read_u64(&qdb_shared->quorum.lsn))
+		return;
+	known = pg_atomic_read_u64(&commits->unconfirmed);
+	while (known < end && !pg_atomic_compare_exchange_u64(&commits->unconfirmed, &known, end))
+		continue;
+}
+
 /* XACT_EVENT_COMMIT comes after the transaction has become visible. */
 static void
 on_transaction(XactEvent event, void *arg)
 {
 	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
 	{
-		if (own_commit != NULL)
-			pg_atomic_write_u64(own_commit, 0);
+		if (own_commit == NULL)
+			return;
+		if (event == XACT_EVENT_COMMIT)
+			publish_if_unconfirmed(XactLastCommitEnd);
+		pg_atomic_write_u64(own_commit, 0);
 		own_commit = NULL;
 	}
 	else if (commits != NULL && TransactionIdIsValid(GetTopTransactionIdIfAny()))
@@ -90,6 +109,12 @@ void
 qdb_watch_commits(void)
 {
 	RegisterXactCallback(on_transaction, NULL);
+}
+
+XLogRecPtr
+qdb_last_unconfirmed_commit(void)
+{
+	return pg_atomic_read_u64(&commits->unconfirmed);
 }
 
 bool

@@ -15,6 +15,7 @@
 
 extern void qdb_commits_shmem(bool starts);
 extern void qdb_watch_commits(void);
+extern XLogRecPtr qdb_last_unconfirmed_commit(void);
 
 /* Could a replica at this position show a commit of this database that a snapshot here would not? */
 extern bool qdb_hides_commit_before(XLogRecPtr position);

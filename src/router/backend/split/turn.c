@@ -27,11 +27,15 @@
 /* How long a replica waits for replay, and the primary for the locks of a block. */
 #define PATIENCE_US		INT64CONST(1000000)
 
+/* For this long after a TURN note, the primary assumes that the router has readers on replicas. */
+#define READERS_US		INT64CONST(1000000)
+
 #define CHANGED "A table that the transaction had read on a replica has been locked exclusively since."
 
 bool		qdb_session_splits = false;
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
+static int64 has_readers_until_us = 0;
 
 /* A cancel request is meant for the request that follows. */
 static void
@@ -167,6 +171,19 @@ continue_block(const QdbReading *reading, char status)
 		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
 }
 
+/* A replica gets only WAL that has been flushed. */
+static void
+take_turn_on_primary(const QdbTurn *turn)
+{
+	has_readers_until_us = qdb_now_us() + READERS_US;
+	if (turn->kind == QDB_TURN_REST)
+		XLogFlush(sent_lsn);
+	else
+		await_commits(turn->floor);
+	if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
+		continue_block(&turn->reading, (char) turn->status);
+}
+
 /* ---- on both ---- */
 
 static void
@@ -180,14 +197,10 @@ take_turn(QdbBytes body)
 	qdb_in_router_work = true;
 	if (turn->kind == QDB_TURN_RESUME)
 		qdb_renew_supply(turn->drops_statements, turn->lacks_statements);
-	if (turn->kind == QDB_TURN_REST)
+	if (!qdb_is_reader)
+		take_turn_on_primary(turn);
+	else if (turn->kind == QDB_TURN_REST)
 		abandon_block();
-	else if (!qdb_is_reader)
-	{
-		await_commits(turn->floor);
-		if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
-			continue_block(&turn->reading, (char) turn->status);
-	}
 	else
 	{
 		await_floor(turn->floor);
@@ -195,6 +208,24 @@ take_turn(QdbBytes body)
 			replace_settings(turn->settings);
 	}
 	qdb_in_router_work = false;
+}
+
+/* The session's own commit, and those of others that it has seen, may not have waited for a quorum. */
+static XLogRecPtr
+visible_end(void)
+{
+	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+	XLogRecPtr	end = qdb_last_unconfirmed_commit();
+
+	if (qdb_request_has_receipt)
+		end = Max(end, XactLastCommitEnd);
+	if (end <= confirmed)
+		return confirmed;
+
+	/* All readers of the router would otherwise wait for the WAL writer. */
+	if (qdb_now_us() < has_readers_until_us)
+		XLogFlush(end);
+	return end;
 }
 
 static void
@@ -216,7 +247,7 @@ qdb_accept_split(void)
 		return;
 	qdb_expect_turns(take_turn);
 	if (qdb_route_hello->epoch != 0)
-		send_position(pg_atomic_read_u64(&qdb_shared->quorum.lsn));
+		send_position(visible_end());
 	else
 	{
 		qdb_become_reader();
@@ -224,14 +255,12 @@ qdb_accept_split(void)
 	}
 }
 
-/* Called at the end of each request.  The session's own commit may not have waited for a quorum. */
+/* Called at the end of each request. */
 void
 qdb_report_position(void)
 {
-	XLogRecPtr	lsn = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+	XLogRecPtr	lsn = visible_end();
 
-	if (qdb_request_has_receipt)
-		lsn = Max(lsn, XactLastCommitEnd);
 	if (lsn > sent_lsn)
 		send_position(lsn);
 }
