@@ -228,6 +228,10 @@ is_about_this_node(QdbBytes error)
 	const char *sqlstate = qdb_error_field(error, 'C');
 	bool		lags = qdb_route_hello->epoch == 0 && strcmp(sqlstate, "55000") == 0;
 
+	/* The limit can be the session's own, and after a LEAVE all sessions with the route auto would avoid this node. */
+	if (lags && qdb_is_reader)
+		return false;
+
 	/* Citus raises an error if the postmaster dies while it waits for a worker (core/shards/citus_error.c). */
 	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
 		qdb_ask_distributed(was_in_database) && !PostmasterIsAliveInternal())

@@ -57,4 +57,14 @@ for my $x (4 .. 6)
 	is($near->sql('SELECT max(x) FROM t WHERE NOT pg_is_in_recovery()'), $x, 'the primary shows an unflushed commit');
 	is($near->sql('SELECT max(x) FROM t'), $x, 'and so does the next read');
 }
+
+# A session that asks for a position that does not exist gets the primary's error, and not a replica's.
+$near->on_replica('again', query('TABLE t --again'));
+$near->sql(q{SET quantadb.min_lsn = 'FFFF/0'});
+my $declined = sub { (($c->http(1, '/metrics'))[1] =~ /^quantadb_router_auto_declined_total (\d+)$/m)[0] };
+my $before = $declined->();
+$c->wait_for(sub { $near->ask('SELECT x AS future FROM t'); $declined->() > $before }, 90,
+	'a replica declines the request, instead of reporting itself as stalled');
+like($near->ask('SELECT x AS future FROM t'), qr/E:55000 Z:I$/, 'the request fails');
+like($near->{error}, qr/past the end of the primary's WAL/, 'as on the primary');
 done_testing();

@@ -67,7 +67,7 @@ exit_silently(void)
 	proc_exit(0);
 }
 
-/* See qdb_read_elsewhere.  The router then avoids this server for a while. */
+/* The router then avoids this server for a while. */
 void
 qdb_give_up_reading(void)
 {
@@ -76,6 +76,16 @@ qdb_give_up_reading(void)
 	qdb_put_note(NULL, &note);
 	(void) pq_flush();
 	exit_silently();
+}
+
+/* A session can ask for a position that no server has, which is no reason for others to avoid this one. */
+static void
+leave_stalled_read(void)
+{
+	if (qdb_read_consistency == QDB_READ_SESSION && qdb_min_lsn != NULL && qdb_min_lsn[0] != '\0' &&
+		strcmp(qdb_min_lsn, "none") != 0)
+		exit_silently();
+	qdb_give_up_reading();
 }
 
 /* SAVEPOINT is declined earlier, so this is the beginning of a block with an exception handler. */
@@ -96,7 +106,7 @@ void
 qdb_become_reader(void)
 {
 	qdb_is_reader = true;
-	qdb_read_elsewhere = qdb_give_up_reading;
+	qdb_read_elsewhere = leave_stalled_read;
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	RegisterXactCallback(on_transaction, NULL);
 }
