@@ -18,6 +18,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "server/hooks.h"
 #include "storage/proc.h"
 #include "storage/spin.h"
 
@@ -92,23 +93,30 @@ on_transaction(XactEvent event, void *arg)
 		pg_atomic_write_u64(own_commit, 0);
 		own_commit = NULL;
 	}
-	else if (commits != NULL && TransactionIdIsValid(GetTopTransactionIdIfAny()))
-	{
-		if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
-			log_exclusive_locks();
+	else if (commits != NULL && (MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0 &&
+			 TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		log_exclusive_locks();
+}
 
-		/* A transaction without WAL changes nothing that a replica shows.  The last record of another can be old. */
-		if (XactLastRecEnd == InvalidXLogRecPtr)
-			return;
-		own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
-		pg_atomic_write_u64(own_commit, GetXLogInsertRecPtr());
-	}
+/*
+ * Sessions wait for this commit while they hold locks, so it is published after the callbacks that can wait for locks
+ * or other servers.  A transaction without WAL changes nothing that a replica shows.
+ */
+static void
+before_commit_record(XactEvent event, void *arg)
+{
+	if (event != XACT_EVENT_PRE_COMMIT || commits == NULL || XactLastRecEnd == InvalidXLogRecPtr ||
+		!TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return;
+	own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
+	pg_atomic_write_u64(own_commit, GetXLogInsertRecPtr());
 }
 
 void
 qdb_watch_commits(void)
 {
 	RegisterXactCallback(on_transaction, NULL);
+	qdb_register_last_callback(before_commit_record);
 }
 
 XLogRecPtr

@@ -36,14 +36,16 @@ bool		qdb_session_splits = false;
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
 static int64 has_readers_until_us = 0;
+static bool has_napped = false; /* in this turn */
 
-/* A cancel request is meant for the request that follows. */
+/* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
 static void
 nap(void)
 {
-	qdb_begin_keeping_cancel();
+	if (!has_napped)
+		qdb_begin_keeping_cancel();
+	has_napped = true;
 	qdb_wait_at_most(1);
-	qdb_end_keeping_cancel();
 }
 
 /* ---- on a replica ---- */
@@ -142,14 +144,11 @@ lock_again(const QdbReading *reading)
 	return true;
 }
 
-/*
- * After a cancel request, the next statement fails before it reads, and the router sends the position again.  A
- * database with Citus is never read on a replica, and a commit there can wait for the locks of our open block.
- */
+/* After a cancel request, the next statement fails before it reads, and the router sends the position again. */
 static void
 await_commits(QdbCommitEnd shown)
 {
-	if (shown.timeline != GetWALInsertionTimeLine() || qdb_ask_distributed(was_in_database))
+	if (shown.timeline != GetWALInsertionTimeLine())
 		return;
 	while (qdb_hides_commit_before(shown.lsn) && !qdb_has_kept_cancel())
 		nap();
@@ -207,7 +206,9 @@ take_turn(QdbBytes body)
 		if (turn->settings.length > 0)
 			replace_settings(turn->settings);
 	}
-	qdb_in_router_work = false;
+	if (has_napped)
+		qdb_end_keeping_cancel();
+	qdb_in_router_work = has_napped = false;
 }
 
 /* The session's own commit, and those of others that it has seen, may not have waited for a quorum. */

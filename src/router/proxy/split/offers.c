@@ -90,7 +90,7 @@ qdb_count_split_request(QdbSession *session, char status)
 		qdb_learn(&lessons, split->key, false);
 
 	/* The primary may have given up its wait. */
-	if (session->request.cancelled)
+	if (session->request.cancelled || session->request.failed)
 		split->shown = (QdbCommitEnd) {0};
 	if (status != 'I')
 		return;
