@@ -176,7 +176,7 @@ take_turn_on_primary(const QdbTurn *turn)
 {
 	has_readers_until_us = qdb_now_us() + READERS_US;
 	if (turn->kind == QDB_TURN_REST)
-		XLogFlush(sent_lsn);
+		XLogFlush(Max(qdb_last_unconfirmed_commit(), XactLastCommitEnd));
 	else
 		await_commits(turn->floor);
 	if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
@@ -248,7 +248,10 @@ qdb_accept_split(void)
 		return;
 	qdb_expect_turns(take_turn);
 	if (qdb_route_hello->epoch != 0)
+	{
+		XLogFlush(qdb_last_unconfirmed_commit());
 		send_position(visible_end());
+	}
 	else
 	{
 		qdb_become_reader();
