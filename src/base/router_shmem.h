@@ -64,9 +64,10 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_READY_LINKS,		/* currently kept */
 	QDB_ROUTER_MEMORY,			/* of the sessions that have logged in */
 	QDB_ROUTER_MEMORY_LIMIT,
-	QDB_ROUTER_REPLICA_READS,	/* these three count transactions of sessions with the route auto */
+	QDB_ROUTER_REPLICA_READS,	/* these four count transactions of sessions with the route auto */
 	QDB_ROUTER_PRIMARY_READS,
 	QDB_ROUTER_PRIMARY_WRITES,
+	QDB_ROUTER_PRIMARY_LOCKS,
 	QDB_ROUTER_DECLINED,		/* requests that a replica has left to the primary */
 	QDB_ROUTER_HANDOVERS,		/* blocks that began on a replica and continued on the primary */
 	QDB_ROUTER_NCOUNTS

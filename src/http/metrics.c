@@ -517,6 +517,7 @@ put_pool(StringInfo out, const QdbState *state)
 	put_sample(out, "router_auto_transactions_total", "kind", "replica_read", routed(QDB_ROUTER_REPLICA_READS));
 	put_sample(out, "router_auto_transactions_total", "kind", "primary_read", routed(QDB_ROUTER_PRIMARY_READS));
 	put_sample(out, "router_auto_transactions_total", "kind", "write", routed(QDB_ROUTER_PRIMARY_WRITES));
+	put_sample(out, "router_auto_transactions_total", "kind", "lock", routed(QDB_ROUTER_PRIMARY_LOCKS));
 	put_one(out, "router_auto_declined_total", "counter", "Requests that a replica got and left to the primary.",
 			routed(QDB_ROUTER_DECLINED));
 	put_one(out, "router_auto_handovers_total", "counter",

@@ -243,8 +243,9 @@ sub check_standby_region
 	my $before = QuantaAuto->counts($c, 4);
 	$self->visit('plain');
 	my $after = QuantaAuto->counts($c, 4);
-	my ($near, $far) = map { $after->{$_} - $before->{$_} } qw(replica_read primary_read);
+	my ($near, $far, $locks) = map { $after->{$_} - $before->{$_} } qw(replica_read primary_read lock);
 	diag(sprintf('%d of %d read-only transactions ran on the replica', $near, $near + $far));
+	diag("$locks more only took or released an advisory lock");
 	cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
 	return $self->visit('moved', sub { $c->kill_all($c->await_primary); $c->await_primary });
 }

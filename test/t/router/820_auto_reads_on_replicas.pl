@@ -84,6 +84,9 @@ $near->on_replica('near', query('TABLE t --near'));
 $s->sql('UPDATE t SET x = 4');
 is($near->sql('TABLE t'), 4, 'the level session sees the commits of its router');
 
+$s->sql("SELECT pg_advisory_$_(1)") for qw(lock unlock);
+is(QuantaAuto->counts($c, 1)->{lock}, 2, 'advisory locks are not counted as reads');
+
 read_there('TABLE t');
 $c->sql(1, 'SELECT pg_terminate_backend(' . unpack('N', $s->{key}) . ')');
 is($s->answer, 'FATAL:57P01 closed', 'the session ends with its backend on the primary');

@@ -214,6 +214,8 @@ handle_note(QdbSession *session, QdbBytes body)
 				session->split->has_new_settings = true;
 			break;
 		case QDB_NOTE_HOLDS:
+			if (session->split != NULL)
+				session->split->has_locked |= ((session->state.pins ^ note.holds.pins) & QDB_PIN_LOCK) != 0;
 			session->state.pins = note.holds.pins;
 			session->state.may_resend = note.holds.resend;
 			break;

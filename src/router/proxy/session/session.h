@@ -374,8 +374,9 @@ typedef struct QdbSplit
 	QdbBuffer	reading;		/* the last READING note */
 	uint32		key;			/* these two describe the last request that was offered */
 	bool		executes;
-	bool		has_selected;	/* these two describe the current transaction */
+	bool		has_selected;	/* these three describe the current transaction */
 	bool		has_written;
+	bool		has_locked;		/* it took the first session-level lock, or released the last */
 	uint8		writing_blocks; /* in a row */
 } QdbSplit;
 

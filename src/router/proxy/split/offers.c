@@ -98,7 +98,9 @@ qdb_count_split_request(QdbSession *session, char status)
 		split->writing_blocks = split->has_written ? Min(split->writing_blocks + 1, QDB_WRITING_BLOCKS) : 0;
 	if (split->has_written)
 		qdb_count_routed(QDB_ROUTER_PRIMARY_WRITES);
+	else if (split->has_locked)
+		qdb_count_routed(QDB_ROUTER_PRIMARY_LOCKS);
 	else if (split->has_selected)
 		qdb_count_routed(qdb_is_away(session) ? QDB_ROUTER_REPLICA_READS : QDB_ROUTER_PRIMARY_READS);
-	split->has_selected = split->has_written = false;
+	split->has_selected = split->has_written = split->has_locked = false;
 }
