@@ -41,6 +41,14 @@ typedef enum QdbTermination
  */
 extern void (*qdb_read_elsewhere) (void);
 
+/*
+ * router/backend/split/commits.c sets these in the postmaster.  The first is called just before the record that commits
+ * or prepares a transaction is written, and the second at the end of each transaction.  Two more transaction callbacks
+ * would cost each commit more instructions than test/bench/commit_counts.pl allows.
+ */
+extern void (*qdb_announce_commit) (bool prepares);
+extern void (*qdb_withdraw_commit) (bool committed);
+
 /* The backend is inspecting or restoring its session for the router.  That is not a read, and must not wait. */
 extern bool qdb_in_router_work;
 

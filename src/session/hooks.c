@@ -32,6 +32,7 @@
 #include "base/datadir/datadir.h"
 #include "base/feature.h"
 #include "base/nontransactional.h"
+#include "base/router_pool.h"
 #include "base/status.h"
 #include "server/walsender.h"
 #include "server/executor.h"
@@ -128,6 +129,7 @@ note_choice(Node *parsetree)
 static void
 end_transaction(bool committed)
 {
+	qdb_withdraw_commit(committed);
 	if (settled && committed)
 		qdb_forced_read_only = false;
 	settled = false;
@@ -203,6 +205,8 @@ before_commit_record(XactEvent event, void *arg)
 	qdb_hold_signals();
 	if (event == XACT_EVENT_PRE_COMMIT)
 		qdb_wait_for_sequences();
+	if (commit_began_us != 0)
+		qdb_announce_commit(event == XACT_EVENT_PRE_PREPARE);
 	/* Replicas shall say at once what they have applied. */
 	if (synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY)
 		pg_atomic_write_u64(&qdb_shared->replay.wanted_us, (uint64) qdb_now_us());
@@ -663,6 +667,8 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		{
 			CHECK_FOR_INTERRUPTS();
 			qdb_hold_signals();
+			if (context == PROCESS_UTILITY_TOPLEVEL && !IsTransactionBlock())
+				qdb_announce_commit(false);
 		}
 		prev_process_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
 	}

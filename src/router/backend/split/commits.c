@@ -18,10 +18,11 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
-#include "server/hooks.h"
 #include "storage/proc.h"
 #include "storage/spin.h"
 
+#include "base/epoch_record.h"
+#include "base/router_pool.h"
 #include "core/router/lock_log.h"
 
 typedef struct Commits
@@ -30,7 +31,7 @@ typedef struct Commits
 	QdbLockLog	locks;
 	pg_atomic_uint64 unconfirmed;	/* the end of the latest commit that became visible without a quorum */
 
-	/* Indexed like PGPROCs.  The commit record begins at or after this position; 0 if there is none. */
+	/* Indexed like PGPROCs.  The commit record ends after this position; 0 if there is none. */
 	pg_atomic_uint64 committing[FLEXIBLE_ARRAY_MEMBER];
 } Commits;
 
@@ -52,7 +53,7 @@ qdb_commits_shmem(bool starts)
 		pg_atomic_init_u64(&commits->committing[i], 0);
 }
 
-static void
+static pg_noinline void
 log_exclusive_locks(void)
 {
 	XLogRecPtr	lsn = XactLastRecEnd;
@@ -68,63 +69,73 @@ log_exclusive_locks(void)
 	}
 }
 
+/*
+ * Sessions wait for this commit while they hold locks, so this follows the callbacks that can wait for locks or other
+ * servers.  Reading the insert position would take a contended spinlock, and any earlier position is safe.
+ */
 static void
-publish_if_unconfirmed(XLogRecPtr end)
+announce_commit(bool prepares)
 {
-	uint64		known;
-
-	if (qdb_shared == NULL || !qdb_shared->member || end <= pg_atomic_read_u64(&qdb_shared->quorum.lsn))
-		return;
-	known = pg_atomic_read_u64(&commits->unconfirmed);
-	while (known < end && !pg_atomic_compare_exchange_u64(&commits->unconfirmed, &known, end))
-		continue;
-}
-
-/* XACT_EVENT_COMMIT comes after the transaction has become visible. */
-static void
-on_transaction(XactEvent event, void *arg)
-{
-	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
+	if (!prepares)
 	{
-		if (own_commit == NULL)
-			return;
-		if (event == XACT_EVENT_COMMIT)
-			publish_if_unconfirmed(XactLastCommitEnd);
-		pg_atomic_write_u64(own_commit, 0);
-		own_commit = NULL;
+		XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+
+		own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
+		pg_atomic_write_u64(own_commit, Max(XactLastRecEnd, confirmed) + 1);
 	}
-	else if (commits != NULL && (MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0 &&
-			 TransactionIdIsValid(GetTopTransactionIdIfAny()))
+	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
 		log_exclusive_locks();
 }
 
-/*
- * Sessions wait for this commit while they hold locks, so it is published after the callbacks that can wait for locks
- * or other servers.  A transaction without WAL changes nothing that a replica shows.
- */
+/* The transaction is already visible.  The exchange is a barrier, so the slot is cleared after it. */
 static void
-before_commit_record(XactEvent event, void *arg)
+withdraw_commit(bool committed)
 {
-	if (event != XACT_EVENT_PRE_COMMIT || commits == NULL || XactLastRecEnd == InvalidXLogRecPtr ||
-		!TransactionIdIsValid(GetTopTransactionIdIfAny()))
+	if (own_commit == NULL)
 		return;
-	own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
-	pg_atomic_write_u64(own_commit, GetXLogInsertRecPtr());
+	if (committed && XactLastCommitEnd > pg_atomic_read_u64(&qdb_shared->quorum.lsn))
+	{
+		uint64		known = 0;
+
+		while (!pg_atomic_compare_exchange_u64(&commits->unconfirmed, &known, Max(known, XactLastCommitEnd)))
+			continue;
+	}
+	pg_atomic_write_u64(own_commit, 0);
+	own_commit = NULL;
 }
 
 void
 qdb_watch_commits(void)
 {
-	RegisterXactCallback(on_transaction, NULL);
-	qdb_register_last_callback(before_commit_record);
+	qdb_announce_commit = announce_commit;
+	qdb_withdraw_commit = withdraw_commit;
 }
 
+/*
+ * A backend that is committing without a transaction ID has just become visible, or runs COMMIT PREPARED.  The end of
+ * its record is not known yet, so the end of the WAL stands in.  The WAL writer might leave that unflushed.
+ */
 XLogRecPtr
 qdb_last_unconfirmed_commit(void)
 {
-	return pg_atomic_read_u64(&commits->unconfirmed);
+	XLogRecPtr	end;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		if (pg_atomic_read_u64(&commits->committing[i]) != 0 && !TransactionIdIsValid(ProcGlobal->allProcs[i].xid))
+		{
+			end = qdb_insert_end();
+			XLogFlush(end);
+			return end;
+		}
+	}
+	pg_read_barrier();
+	end = pg_atomic_read_u64(&commits->unconfirmed);
+	pg_read_barrier();
+	return end;
 }
 
+/* A transaction of another database counts too, because it can have changed a shared catalog. */
 bool
 qdb_hides_commit_before(XLogRecPtr position)
 {
@@ -132,7 +143,7 @@ qdb_hides_commit_before(XLogRecPtr position)
 	{
 		XLogRecPtr	lsn = pg_atomic_read_u64(&commits->committing[i]);
 
-		if (lsn != InvalidXLogRecPtr && lsn < position && ProcGlobal->allProcs[i].databaseId == MyDatabaseId)
+		if (lsn != InvalidXLogRecPtr && lsn < position)
 			return true;
 	}
 	return false;

@@ -11,13 +11,18 @@
  */
 #include "router/backend/split/split.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
+#include "access/twophase.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_subscription.h"
+#include "miscadmin.h"
 #include "server/settings.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
@@ -129,6 +134,26 @@ is_replicated(char kind)
 		kind == RELKIND_MATVIEW;
 }
 
+/* An apply worker commits a prepared transaction without passing a hook, so commits.c cannot announce that. */
+static bool
+has_two_phase_subscription(void)
+{
+	Relation	catalog = table_open(SubscriptionRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	HeapTuple	tuple;
+	bool		found = false;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_subscription form = (Form_pg_subscription) GETSTRUCT(tuple);
+
+		found |= form->subdbid == MyDatabaseId && form->subtwophasestate != LOGICALREP_TWOPHASE_STATE_DISABLED;
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
 /* Called before the executor starts, at any depth. */
 void
 qdb_check_reader_query(const PlannedStmt *plan)
@@ -139,6 +164,8 @@ qdb_check_reader_query(const PlannedStmt *plan)
 		decline("a write or row lock in", debug_query_string);
 	if (qdb_ask_distributed(is_in_database))
 		decline("the extension", "citus");
+	if (max_prepared_xacts > 0 && has_two_phase_subscription())
+		decline("a subscription with the option", "two_phase");
 	foreach(cell, plan->rtable)
 	{
 		const RangeTblEntry *entry = lfirst(cell);

@@ -15,9 +15,11 @@
 
 extern void qdb_commits_shmem(bool starts);
 extern void qdb_watch_commits(void);
+
+/* The result and a quorum position that is read afterward cover all commits that this backend has seen. */
 extern XLogRecPtr qdb_last_unconfirmed_commit(void);
 
-/* Could a replica at this position show a commit of this database that a snapshot here would not? */
+/* Could a replica at this position show a commit that a snapshot here would not? */
 extern bool qdb_hides_commit_before(XLogRecPtr position);
 extern bool qdb_was_changed_since(Oid relation, XLogRecPtr position);
 

@@ -176,7 +176,7 @@ take_turn_on_primary(const QdbTurn *turn)
 {
 	has_readers_until_us = qdb_now_us() + READERS_US;
 	if (turn->kind == QDB_TURN_REST)
-		XLogFlush(Max(qdb_last_unconfirmed_commit(), XactLastCommitEnd));
+		XLogFlush(qdb_last_unconfirmed_commit());
 	else
 		await_commits(turn->floor);
 	if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
@@ -215,11 +215,9 @@ take_turn(QdbBytes body)
 static XLogRecPtr
 visible_end(void)
 {
-	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	XLogRecPtr	end = qdb_last_unconfirmed_commit();
+	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 
-	if (qdb_request_has_receipt)
-		end = Max(end, XactLastCommitEnd);
 	if (end <= confirmed)
 		return confirmed;
 
