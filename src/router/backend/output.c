@@ -205,10 +205,8 @@ end_request(char status)
 	if (idle && qdb_phase == QDB_PHASE_SERVING)
 		qdb_report_parting();
 	qdb_tell_distributed(after_request, status);
-	if (qdb_is_reader)
-		qdb_report_reading(status);
-	else if (qdb_session_splits)
-		qdb_report_position();
+	if (qdb_session_splits)
+		qdb_report_split(status);
 	qdb_report_session_state(idle);
 	qdb_report_client_check();
 	qdb_report_transcript(status);

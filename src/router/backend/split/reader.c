@@ -307,10 +307,11 @@ describe_block(QdbReading *reading)
 
 /*
  * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload can
- * replace the level "session" of the configuration with "eventual".
+ * replace the level "session" of the configuration with "eventual".  The router cannot order a read on a timeline
+ * that it does not know yet.
  */
 void
-qdb_report_reading(char status)
+qdb_report_reading(char status, TimeLineID timeline)
 {
 	QdbNote		note = {.kind = QDB_NOTE_READING};
 	QdbReading *reading = &note.reading;
@@ -324,6 +325,6 @@ qdb_report_reading(char status)
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
 	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
 	reading->start = GetCurrentTransactionStartTimestamp();
-	if (status != 'T' || describe_block(reading))
+	if (reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))
 		qdb_put_note(NULL, &note);
 }

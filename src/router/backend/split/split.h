@@ -37,7 +37,9 @@ extern void qdb_check_reader_query(const PlannedStmt *plan);
 extern void qdb_check_reader_workers(const PlannedStmt *plan);
 extern void qdb_check_reader_function(Oid function);
 extern PlannedStmt *qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level);
-extern void qdb_report_reading(char status);
+
+/* "timeline" is that of the router's last floor. */
+extern void qdb_report_reading(char status, TimeLineID timeline);
 
 /* ---- turn.c ---- */
 
@@ -45,6 +47,8 @@ extern bool qdb_session_splits;
 
 /* Called before WELCOME, in any session. */
 extern void qdb_accept_split(void);
-extern void qdb_report_position(void);
+
+/* Called at the end of each request. */
+extern void qdb_report_split(char status);
 
 #endif							/* QDB_ROUTER_BACKEND_SPLIT_SPLIT_H */

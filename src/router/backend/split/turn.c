@@ -35,6 +35,7 @@
 bool		qdb_session_splits = false;
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
+static TimeLineID floor_timeline = 0;
 static int64 has_readers_until_us = 0;
 static bool has_napped = false; /* in this turn */
 
@@ -67,6 +68,7 @@ await_floor(QdbCommitEnd floor)
 	int64		deadline_us = qdb_now_us() + PATIENCE_US;
 	QdbCommitEnd replayed;
 
+	floor_timeline = floor.timeline;
 	for (;;)
 	{
 		replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
@@ -257,12 +259,20 @@ qdb_accept_split(void)
 	}
 }
 
-/* Called at the end of each request. */
-void
-qdb_report_position(void)
+static void
+report_position(void)
 {
 	XLogRecPtr	lsn = visible_end();
 
 	if (lsn > sent_lsn)
 		send_position(lsn);
+}
+
+void
+qdb_report_split(char status)
+{
+	if (qdb_is_reader)
+		qdb_report_reading(status, floor_timeline);
+	else
+		report_position();
 }

@@ -290,6 +290,10 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		link->position = note.welcome.position;
 		if (!qdb_is_away(session))
 			session->state.former = link->name.id;
+
+		/* An older primary reports no positions, so no replica can be known to have its commits. */
+		if (session->split != NULL && !link->splits)
+			qdb_take_position_note(session, (QdbCommitEnd) {0});
 		session->search.tries = 0;
 		if (session->stage == QDB_CLIENT_SERVED)
 			qdb_resume_session(session, note.welcome.outcome, note.welcome.answer);
