@@ -41,6 +41,9 @@ typedef enum QdbTermination
  */
 extern void (*qdb_read_elsewhere) (void);
 
+/* Set in the backend on a replica of a session with the route auto, and called while it waits for a table's lock. */
+extern void (*qdb_wait_elsewhere) (void);
+
 /*
  * router/backend/split/commits.c sets these in the postmaster.  The first is called just before the record that commits
  * or prepares a transaction is written, and the second at the end of each transaction.  Two more transaction callbacks

@@ -40,6 +40,8 @@ check_lock_wait(void)
 	if (lock == NULL || began == 0 || lock->tag.locktag_type != LOCKTAG_RELATION ||
 		qdb_check_gate() != QDB_GATE_STANDBY)
 		return;
+	if (qdb_wait_elsewhere != NULL)
+		qdb_wait_elsewhere();
 	qdb_check_lag(QDB_GATE_STANDBY, NULL);
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
 	if (qdb_read_consistency == QDB_READ_EVENTUAL || lag_us <= QDB_STALLED_US || qdb_in_router_work)

@@ -295,6 +295,8 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	PG_END_TRY();
 	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(kind, pstmt, text);
+	if (qdb_session_splits)
+		qdb_split_after_utility(kind);
 	if (!top_level || depth > 0)
 		return;
 	continues = early && !IsAbortedTransactionBlockState();

@@ -93,6 +93,13 @@ leave_stalled_read(void)
 	qdb_give_up_reading();
 }
 
+/* On the primary, the read gets its place in the lock's queue, and pg_locks shows what it waits for. */
+static void
+leave_lock_wait(void)
+{
+	decline("a wait for a lock in", debug_query_string);
+}
+
 /* SAVEPOINT is declined earlier, so this is the beginning of a block with an exception handler. */
 static void
 on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
@@ -112,6 +119,7 @@ qdb_become_reader(void)
 {
 	qdb_is_reader = true;
 	qdb_read_elsewhere = leave_stalled_read;
+	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	RegisterXactCallback(on_transaction, NULL);
 }

@@ -47,6 +47,7 @@ extern bool qdb_session_splits;
 
 /* Called before WELCOME, in any session. */
 extern void qdb_accept_split(void);
+extern void qdb_split_after_utility(NodeTag kind);
 
 /* Called at the end of each request. */
 extern void qdb_report_split(char status);

@@ -37,6 +37,7 @@ bool		qdb_session_splits = false;
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
 static TimeLineID floor_timeline = 0;
 static int64 has_readers_until_us = 0;
+static bool shows_command = false;	/* replicas must replay all WAL of this request */
 static bool has_napped = false; /* in this turn */
 
 /* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
@@ -259,11 +260,26 @@ qdb_accept_split(void)
 	}
 }
 
+/* Other sessions notice an exclusive lock and the estimates of VACUUM without a commit. */
+void
+qdb_split_after_utility(NodeTag kind)
+{
+	shows_command |= kind == T_VacuumStmt ||
+		(kind != T_TransactionStmt && (MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0);
+}
+
 static void
 report_position(void)
 {
 	XLogRecPtr	lsn = visible_end();
+	XLogRecPtr	written = Max(XactLastRecEnd, XactLastCommitEnd);
 
+	if (shows_command)
+	{
+		XLogFlush(written);
+		lsn = Max(lsn, written);
+		shows_command = false;
+	}
 	if (lsn > sent_lsn)
 		send_position(lsn);
 }
