@@ -41,6 +41,7 @@ only_reads_are_offered(void)
 	CHECK(offers("/* c */ SELECT 1", idle) && offers("(TABLE t)", idle) && offers("begin", idle));
 	CHECK(!offers("UPDATE t SET x = 1", idle) && !offers("SET a.b = 1", in_block));
 	CHECK(!offers(";", idle) && offers(";", in_block) && offers("COMMIT", in_block));
+	CHECK(!query("COMMIT;").looks && query("COMMIT; TABLE t").looks && query("TABLE t").looks);
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I'}));
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I',.has_primary = true,.is_tied = true}));
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'T',.has_primary = true}));

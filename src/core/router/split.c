@@ -56,7 +56,14 @@ survey_text(QdbSurvey *survey, const char *text)
 	else if (qdb_opens_block(text))
 		survey->begins = true;
 	else
+	{
+		/* A semicolon at the end is common.  Any other one may precede a query. */
+		const char *semicolon = strchr(text, ';');
+
+		survey->looks |= semicolon != NULL && semicolon[1] != '\0';
 		return text[0] == '\0' || ends_block(text);
+	}
+	survey->looks = true;
 	survey->key = hash_without_literals(survey->key, text);
 	return true;
 }
@@ -71,6 +78,7 @@ qdb_survey_message(QdbSurvey *survey, char type, QdbBytes body, const char *text
 	if (++survey->messages > QDB_SPLIT_MESSAGES || survey->bytes > QDB_SPLIT_BYTES || (names && name == NULL))
 		return false;
 	survey->executes |= type == QDB_MSG_QUERY || type == QDB_MSG_EXECUTE;
+	survey->looks |= type == QDB_MSG_DESCRIBE && body.length > 0 && body.data[0] == 'S';
 	switch (type)
 	{
 		case QDB_MSG_QUERY:

@@ -38,6 +38,7 @@ typedef struct QdbSurvey
 	bool		reads;
 	bool		begins;
 	bool		executes;
+	bool		looks;			/* it may do more than end a block, so the replica must be current */
 	const char *parsed;			/* the name in the last Parse */
 } QdbSurvey;
 

@@ -372,8 +372,9 @@ typedef struct QdbSplit
 	bool		has_new_settings;	/* which the replica lacks */
 	QdbResponse response;		/* of the replica, so far */
 	QdbBuffer	reading;		/* the last READING note */
-	uint32		key;			/* these two describe the last request that was offered */
+	uint32		key;			/* these three describe the last request that was offered */
 	bool		executes;
+	bool		looks;
 	bool		has_selected;	/* these three describe the current transaction */
 	bool		has_written;
 	bool		has_locked;		/* it took the first session-level lock, or released the last */

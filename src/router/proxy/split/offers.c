@@ -65,6 +65,7 @@ qdb_choose_link(QdbSession *session)
 	survey = survey_request(session);
 	split->key = survey.key;
 	split->executes = survey.executes;
+	split->looks = survey.looks;
 	if (!qdb_offers_request(&survey, &facts, &lessons))
 		qdb_use_primary(session);
 	else if (facts.status == 'I')

@@ -187,11 +187,12 @@ update_primary(QdbSession *session, QdbTurn *turn)
 		qdb_count_routed(QDB_ROUTER_HANDOVERS);
 }
 
+/* Replay may be waiting for the very block that a request ends. */
 static bool
 knows_floor(const QdbSession *session)
 {
 	if (qdb_is_away(session))
-		return qdb_has_reached(session->split->floor, read_floor.position);
+		return !session->split->looks || qdb_has_reached(session->split->floor, read_floor.position);
 	return !session->link.splits || qdb_has_reached(session->split->shown, read_floor.shown);
 }
 
