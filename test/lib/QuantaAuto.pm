@@ -14,6 +14,14 @@ sub new
 	return $class->SUPER::new($c, $i, options => join(' ', map { "-c quantadb.$_" } 'route=auto', @settings));
 }
 
+# Connects to quantadb.router_auto_port of node $i, without an option.
+sub on_port
+{
+	my ($class, $c, $i, $port) = @_;
+	local $c->node($i)->{router} = $port;
+	return $class->SUPER::new($c, $i);
+}
+
 # The transactions of node $i's router, by kind.
 sub counts
 {

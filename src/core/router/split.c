@@ -78,7 +78,7 @@ qdb_survey_message(QdbSurvey *survey, char type, QdbBytes body, const char *text
 	if (++survey->messages > QDB_SPLIT_MESSAGES || survey->bytes > QDB_SPLIT_BYTES || (names && name == NULL))
 		return false;
 	survey->executes |= type == QDB_MSG_QUERY || type == QDB_MSG_EXECUTE;
-	survey->looks |= type == QDB_MSG_DESCRIBE && body.length > 0 && body.data[0] == 'S';
+	survey->looks |= type == QDB_MSG_DESCRIBE && names;
 	switch (type)
 	{
 		case QDB_MSG_QUERY:

@@ -5,11 +5,13 @@
  *
  * Before a commit it runs the SQL in commit_hooks.before, where Citus prepares or commits on its
  * workers.  After the commit it logs commit_hooks.after, where Citus sends COMMIT PREPARED.  For the
- * value "fail", it warns as Citus does if a worker does not answer.
+ * value "fail", it warns as Citus does if a worker does not answer.  For "stop", the process stops itself.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
+
+#include <signal.h>
 
 #include "access/xact.h"
 #include "executor/spi.h"
@@ -38,6 +40,8 @@ on_transaction(XactEvent event, void *arg)
 	}
 	if (event == XACT_EVENT_COMMIT && strcmp(after, "fail") == 0)
 		elog(WARNING, "failed to commit transaction on localhost:9501");
+	else if (event == XACT_EVENT_COMMIT && strcmp(after, "stop") == 0)
+		raise(SIGSTOP);
 	else if (event == XACT_EVENT_COMMIT && after[0] != '\0')
 		elog(LOG, "after the commit: %s", after);
 }

@@ -6,7 +6,9 @@ use QuantaCluster;
 use QuantaSession qw(message query parse execute sync);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nhot_standby_feedback = on");
+my ($port) = QuantaCluster::free_ports(1);
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nhot_standby_feedback = on",
+	conf_of => sub { $_[0] == 1 ? "quantadb.router_auto_port = $port" : '' });
 $c->await_routers(1);
 $c->sql(1, <<'SQL');
 CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE log (x int); CREATE TABLE altered (x int); CREATE SEQUENCE s;
@@ -15,7 +17,7 @@ CREATE FUNCTION writes() RETURNS int LANGUAGE sql AS 'INSERT INTO log VALUES (1)
 CREATE FUNCTION catches() RETURNS text LANGUAGE plpgsql AS
 	'BEGIN PERFORM x FROM u; RETURN ''fine''; EXCEPTION WHEN OTHERS OR query_canceled THEN RETURN ''caught''; END';
 SQL
-my $s = QuantaAuto->new($c, 1);
+my $s = QuantaAuto->on_port($c, 1, $port);
 my $marks = 0;
 
 # Returns the answer to the query.
@@ -28,7 +30,7 @@ sub read_there
 
 sub extended { my ($name, $sql) = @_; return parse($name, $sql) . execute($name) . sync }
 
-is(read_there('TABLE t'), 'T D:1 C:SELECT 1 Z:I', 'a replica answers a read');
+is(read_there('TABLE t'), 'T D:1 C:SELECT 1 Z:I', 'a replica answers a read on the port of the route');
 $c->sql(1, 'UPDATE t SET x = 2');
 is($s->sql('TABLE t'), 2, 'which sees the commit of another session');
 is($s->ask('TABLE t; SELECT writes()'), 'T D:2 C:SELECT 1 T D:1 C:SELECT 1 Z:I', 'a writing SELECT is answered once');
@@ -83,6 +85,27 @@ my $near = QuantaAuto->new($c, 1, 'read_consistency=session');
 $near->on_replica('near', query('TABLE t --near'));
 $s->sql('UPDATE t SET x = 4');
 is($near->sql('TABLE t'), 4, 'the level session sees the commits of its router');
+
+read_there('TABLE t');
+$near->sql('BEGIN; LOCK t');
+$s->put(query('SELECT x AS locked FROM t'));
+$c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'a read waits for a lock on the primary');
+$near->sql('UPDATE t SET x = 5; COMMIT');
+is($s->answer, 'T D:5 C:SELECT 1 Z:I', 'and sees what its holder has written');
+
+# Returns true if the query was on a replica.
+sub cancels_on_replica
+{
+	my $sleeps = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
+	my $node;
+	$s->put(query('SELECT pg_sleep(600)'));
+	$c->wait_for(sub { ($node) = grep { $c->sql($_, $sleeps) } $c->all }, 90, 'the query sleeps');
+	$s->cancel;
+	is($s->answer, 'T E:57014 Z:I', "a cancel request reaches n$node");
+	return $node != 1;
+}
+read_there('TABLE t');
+$c->wait_for(\&cancels_on_replica, 90, 'a replica gets the query');
 
 $s->sql("SELECT pg_advisory_$_(1)") for qw(lock unlock);
 is(QuantaAuto->counts($c, 1)->{lock}, 2, 'advisory locks are not counted as reads');

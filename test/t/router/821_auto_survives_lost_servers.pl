@@ -1,4 +1,4 @@
-# A session with the route auto survives a stalled or lost replica, its release, and a failover.
+# A session with the route auto survives a stalled or lost replica, its release, a full pool, and a failover.
 use strict;
 use warnings;
 use QuantaAuto;
@@ -6,7 +6,8 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nquantadb.router_timeout = 2min");
+my $c = QuantaCluster->new_cluster(n => 3,
+	conf => "autovacuum = off\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
 $c->sql(1, 'CREATE TABLE t (x int); CREATE TABLE fixed AS SELECT 1 AS x');
 my $s = QuantaAuto->new($c, 2, 'read_consistency=session');
@@ -14,18 +15,25 @@ my $marks = 0;
 
 sub read_there
 {
-	my (@before) = @_;
+	my ($session, @before) = @_;
 	$marks++;
-	return $s->on_replica("m$marks", map { query($_) } @before, "TABLE fixed --m$marks");
+	return $session->on_replica("m$marks", map { query($_) } @before, "TABLE fixed --m$marks");
 }
 
-read_there();
+sub set_pool_size
+{
+	my ($size) = @_;
+	$c->sql(2, "ALTER SYSTEM SET quantadb.router_pool_size = $size");
+	return $c->sql(2, 'SELECT pg_reload_conf()');
+}
+
+read_there($s);
 $c->sql($_, 'SELECT pg_wal_replay_pause()') for 2, 3;
 $s->sql('INSERT INTO t VALUES (1)');
 is($s->sql('TABLE t'), 1, 'a read leaves a stalled replica');
 $c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;
 
-read_there('BEGIN');
+read_there($s, 'BEGIN');
 for my $i (2, 3)
 {
 	$c->stop($i);
@@ -37,7 +45,7 @@ is($s->ask('INSERT INTO t VALUES (2)') . $s->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:C
 
 $s = QuantaAuto->new($c, 2);
 $s->sql(q{SET application_name = 'kept'});
-read_there();
+read_there($s);
 $c->sql(2, q{ALTER SYSTEM SET quantadb.router_release_after = '100ms'});
 $c->sql(2, 'SELECT pg_reload_conf()');
 $c->sql_becomes($_, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'kept'}, 0,
@@ -46,9 +54,25 @@ $c->sql(2, 'ALTER SYSTEM RESET quantadb.router_release_after');
 $c->sql(2, 'SELECT pg_reload_conf()');
 is($s->sql('SHOW application_name'), 'kept', 'a released session continues');
 
-read_there();
+my ($reading, $writing) = map { QuantaAuto->new($c, 2) } 1 .. 2;
+read_there($reading, 'BEGIN');
+set_pool_size(1);
+$c->sql_becomes(2, 'SELECT released FROM quantadb_router', 2, 'a block on a replica keeps its place in the pool');
+$s->put(query('SELECT max(x) FROM t'));
+$c->sql_becomes(2, 'SELECT queued FROM quantadb_router', 1, 'a request waits for it');
+is($reading->ask('INSERT INTO t VALUES (3)') . $reading->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I',
+	'the block continues on the primary without waiting');
+is($s->answer, 'T D:3 C:SELECT 1 Z:I', 'and then the request has its turn');
+set_pool_size(10);
+
+read_there($s);
+read_there($_, 'BEGIN') for $reading, $writing;
+$writing->sql('INSERT INTO t VALUES (4)');
 $c->kill_all(1);
-is($s->ask('INSERT INTO t VALUES (3)'), 'C:INSERT 0 1 Z:I', 'a write finds the next primary');
-is(read_there(), 'T D:1 C:SELECT 1 Z:I', 'and reads return to a replica');
-is($c->sql($c->await_primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3}', 'each row is stored once');
+$reading->put(query('INSERT INTO t VALUES (5)'));
+is($writing->ask('COMMIT'), 'C:COMMIT Z:I', 'a block that has used both servers survives a failover');
+is($reading->answer . $reading->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'so does one that was on a replica');
+is($s->ask('INSERT INTO t VALUES (6)'), 'C:INSERT 0 1 Z:I', 'a write finds the next primary');
+is(read_there($s), 'T D:1 C:SELECT 1 Z:I', 'and reads return to a replica');
+is($c->sql($c->await_primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3,4,5,6}', 'each row is stored once');
 done_testing();

@@ -18,34 +18,51 @@ my $work = "$ENV{TMPDIR}/suites";
 mkdir $work;
 QuantaCluster::run_ok('cp', "$suites/regress/regress.so", glob("$libraries/{autoinc,refint}.so"), $work);
 
-# Both runs use the same directories, because those appear in the output.
-sub results
+my ($port) = QuantaCluster::free_ports(1);
+my $conf = "max_prepared_transactions = 10\nmax_connections = 80\nhot_standby_feedback = on\n"
+  . "synchronize_seqscans = off\nallow_in_place_tablespaces = on\nquantadb.router_safe_libraries = 'regress'\n"
+  . "shared_buffers = 64MB\nquantadb.router_timeout = 2min\nlog_min_messages = warning";
+my $direct = QuantaCluster->new_cluster(n => 1, conf => $conf);
+my $c = QuantaCluster->new_cluster(n => 3, conf => $conf,
+	conf_of => sub { $_[0] == 1 ? "quantadb.router_auto_port = $port" : '' });
+my %ports = (direct => $direct->node(1)->{sql}, auto => $port);
+$c->await_routers(1);
+
+sub start_suite
 {
-	my ($route) = @_;
-	my ($port) = QuantaCluster::free_ports(1);
-	my $c = QuantaCluster->new_cluster(n => 3,
-		conf_of => sub { $_[0] == 1 ? "quantadb.router_auto_port = $port" : '' },
-		conf => "max_prepared_transactions = 10\nmax_connections = 80\nhot_standby_feedback = on\n"
-		  . "synchronize_seqscans = off\nallow_in_place_tablespaces = on\nquantadb.router_safe_libraries = 'regress'");
-	my %results;
-	$c->await_routers(1);
-	for ([qw(regress pg_regress parallel_schedule)], [qw(isolation pg_isolation_regress isolation_schedule)])
-	{
-		my ($suite, $program, $schedule) = @$_;
-		IPC::Run::run([ "$libraries/pgxs/src/test/$suite/$program",
-			"--inputdir=$suites/$suite", "--outputdir=$work/out",
-			"--bindir=$ENV{PG_BINDIR}", "--dlpath=$work", qw(--host=127.0.0.1 --user=postgres --max-connections=4),
-			'--port=' . ($route eq 'auto' ? $port : $c->node(1)->{sql}), "--schedule=$suites/$suite/$schedule" ],
-			'>&', "$work/$route-$suite.log");
-		$results{ "$suite/" . basename($_) } = QuantaCluster::slurp($_) for glob "$work/out/results/*.out";
-		rename "$work/out", "$work/$route-$suite" or die "$suite has left no output: $!";
-	}
-	cmp_ok(QuantaAuto->counts($c, 1)->{replica_read}, '>', 1000, 'replicas have answered') if $route eq 'auto';
-	$c->stop($_) for reverse $c->all;
-	return \%results;
+	my ($route, $suite, $program, $schedule) = @_;
+	return IPC::Run::start([ "$libraries/pgxs/src/test/$suite/$program", "--inputdir=$suites/$suite",
+		"--outputdir=$work/$route-$suite", "--bindir=$ENV{PG_BINDIR}", "--dlpath=$work", "--port=$ports{$route}",
+		qw(--host=127.0.0.1 --user=postgres --max-connections=4), "--schedule=$suites/$suite/$schedule" ],
+		'>&', "$work/$route-$suite.log");
 }
 
-my ($direct, $auto) = map { results($_) } qw(direct auto);
-cmp_ok(scalar(keys %$direct), '>', 250, 'the suites have run');
-ok($differs{$_} || ($auto->{$_} // '') eq $direct->{$_}, "$_ is the same") for sort keys %$direct;
+sub output_of
+{
+	my ($route, $suite, $name) = @_;
+	return QuantaCluster::slurp("$work/$route-$suite/results/$name.out") =~ s{\Q$work/$route-$suite\E}{}gr;
+}
+
+# Some tests have several expected outputs, and two direct runs need not give the same one.
+sub check_suite
+{
+	my ($suite, @arguments) = @_;
+	my $before = QuantaAuto->counts($c, 1)->{replica_read};
+	$_->finish for map { start_suite($_, $suite, @arguments) } keys %ports;
+	my $reads = QuantaAuto->counts($c, 1)->{replica_read} - $before;
+	my @names = map { basename($_, '.out') } glob "$work/direct-$suite/results/*.out";
+	cmp_ok(scalar(@names), '>', 90, scalar(@names) . " tests of $suite have run");
+	cmp_ok($reads, '>', 100, "replicas have answered $reads transactions");
+	for my $name (@names)
+	{
+		my $output = output_of('auto', $suite, $name);
+		my @expected = map { QuantaCluster::slurp($_) } glob "$suites/$suite/expected/$name\{,_[0-9]}.out";
+		my $is_same = grep { $_ ne '' && $_ eq $output } output_of('direct', $suite, $name), @expected;
+		ok($is_same || $differs{"$suite/$name"}, "$suite/$name " . ($is_same ? 'is the same' : 'differs'));
+	}
+	return;
+}
+
+check_suite(qw(regress pg_regress parallel_schedule));
+check_suite(qw(isolation pg_isolation_regress isolation_schedule));
 done_testing();
