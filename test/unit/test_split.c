@@ -163,10 +163,10 @@ what_one_session_has_read_binds_all(void)
 
 	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 50});
 	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 70},.confirmed = true});
-	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 50);
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 70);
 	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 60}});
 	qdb_note_shown(&floor, &(QdbReading) {.position = {1, 90}});
-	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 60);
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 70);
 	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 80});
 	CHECK(floor.shown.lsn == 70);
 	qdb_raise_read_floor(&floor, 3, (QdbCommitEnd) {3, 55});

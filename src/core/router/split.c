@@ -195,7 +195,7 @@ qdb_raise_read_floor(QdbReadFloor *floor, uint64_t epoch, QdbCommitEnd position)
 		floor->position = position;
 }
 
-/* After a confirmed read, the primary's answer to the next strict read makes any replica catch up. */
+/* A strict read raises the floor too, because the next read may be of a session with the other level. */
 void
 qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading)
 {
@@ -203,8 +203,7 @@ qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading)
 		return;
 	if (reading->position.lsn > floor->shown.lsn)
 		floor->shown = reading->position;
-	if (!reading->confirmed)
-		qdb_raise_read_floor(floor, floor->epoch, reading->position);
+	qdb_raise_read_floor(floor, floor->epoch, reading->position);
 }
 
 bool

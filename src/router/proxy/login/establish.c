@@ -291,6 +291,10 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		if (!qdb_is_away(session))
 			session->state.former = link->name.id;
 
+		/* The previous backend may have been lost during its wait for commits. */
+		if (session->split != NULL)
+			session->split->shown = (QdbCommitEnd) {0};
+
 		/* An older primary reports no positions, so no replica can be known to have its commits. */
 		if (session->split != NULL && !link->splits)
 			qdb_take_position_note(session, (QdbCommitEnd) {0});
