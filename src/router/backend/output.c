@@ -412,6 +412,10 @@ put_message(char type, const char *body, size_t length)
 	if (qdb_phase == QDB_PHASE_LEFT)
 		return 0;
 
+	/* The client may look for the notifier's commit on another connection. */
+	if (type == QDB_MSG_NOTIFICATION && qdb_session_splits && qdb_phase == QDB_PHASE_SERVING)
+		qdb_report_split('I');
+
 	/* A carried listener can get notifications at any point of its move. */
 	if (type == QDB_MSG_NOTIFICATION && qdb_phase >= QDB_PHASE_RESTORING)
 		return qdb_server_methods->putmessage(type, body, length);

@@ -76,7 +76,8 @@ qdb_keep_answer(char type, const char *body, size_t length)
 {
 	if (type == QDB_MSG_COMMAND_COMPLETE)
 		qdb_forget_tag();
-	if (overflowed || type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS)
+	if (overflowed || type == QDB_MSG_NOTICE || type == QDB_MSG_NOTIFICATION || type == QDB_MSG_PARAMETER_STATUS ||
+		(type == QDB_NOTE && body[0] == QDB_NOTE_POSITION))
 		return;
 	if (kept.data == NULL)
 	{
