@@ -53,7 +53,7 @@ sub only_ddl_does_not_wait
 {
 	my ($expected, $output) = map { [ split /^(?=starting permutation)/m ] } @_;
 	my $ddl = qr/\b(?:ALTER|CLUSTER|DROP|LOCK|REINDEX|TRUNCATE|VACUUM)\b/i;
-	return 0 if @$expected != @$output;
+	return 0 if !@$expected || @$expected != @$output;
 	for my $i (grep { $expected->[$_] ne $output->[$_] } 0 .. $#$expected)
 	{
 		my ($same) = ($expected->[$i] ^ $output->[$i]) =~ /^(\0*)/;
