@@ -15,9 +15,11 @@
 
 extern void qdb_commits_shmem(bool starts);
 extern void qdb_watch_commits(void);
+
+/* The result and a quorum position that is read afterward cover all commits that this backend has seen. */
 extern XLogRecPtr qdb_last_unconfirmed_commit(void);
 
-/* Could a replica at this position show a commit of this database that a snapshot here would not? */
+/* Could a replica at this position show a commit that a snapshot here would not? */
 extern bool qdb_hides_commit_before(XLogRecPtr position);
 extern bool qdb_was_changed_since(Oid relation, XLogRecPtr position);
 
@@ -35,7 +37,9 @@ extern void qdb_check_reader_query(const PlannedStmt *plan);
 extern void qdb_check_reader_workers(const PlannedStmt *plan);
 extern void qdb_check_reader_function(Oid function);
 extern PlannedStmt *qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level);
-extern void qdb_report_reading(char status);
+
+/* "timeline" is that of the router's last floor. */
+extern void qdb_report_reading(char status, TimeLineID timeline);
 
 /* ---- turn.c ---- */
 
@@ -43,6 +47,9 @@ extern bool qdb_session_splits;
 
 /* Called before WELCOME, in any session. */
 extern void qdb_accept_split(void);
-extern void qdb_report_position(void);
+extern void qdb_split_after_utility(NodeTag kind);
+
+/* Called at the end of each request. */
+extern void qdb_report_split(char status);
 
 #endif							/* QDB_ROUTER_BACKEND_SPLIT_SPLIT_H */

@@ -35,7 +35,10 @@
 bool		qdb_session_splits = false;
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
+static TimeLineID floor_timeline = 0;
 static int64 has_readers_until_us = 0;
+static bool shows_command = false;	/* replicas must replay all WAL of this
+									 * request */
 static bool has_napped = false; /* in this turn */
 
 /* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
@@ -67,6 +70,7 @@ await_floor(QdbCommitEnd floor)
 	int64		deadline_us = qdb_now_us() + PATIENCE_US;
 	QdbCommitEnd replayed;
 
+	floor_timeline = floor.timeline;
 	for (;;)
 	{
 		replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
@@ -167,7 +171,8 @@ continue_block(const QdbReading *reading, char status)
 		qdb_transaction_lost = true;
 	}
 	else if (reading->has_queried)
-		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
+		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether
+											 * there has been one */
 }
 
 /* A replica gets only WAL that has been flushed. */
@@ -176,7 +181,7 @@ take_turn_on_primary(const QdbTurn *turn)
 {
 	has_readers_until_us = qdb_now_us() + READERS_US;
 	if (turn->kind == QDB_TURN_REST)
-		XLogFlush(Max(qdb_last_unconfirmed_commit(), XactLastCommitEnd));
+		XLogFlush(qdb_last_unconfirmed_commit());
 	else
 		await_commits(turn->floor);
 	if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
@@ -215,11 +220,9 @@ take_turn(QdbBytes body)
 static XLogRecPtr
 visible_end(void)
 {
-	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 	XLogRecPtr	end = qdb_last_unconfirmed_commit();
+	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 
-	if (qdb_request_has_receipt)
-		end = Max(end, XactLastCommitEnd);
 	if (end <= confirmed)
 		return confirmed;
 
@@ -259,12 +262,35 @@ qdb_accept_split(void)
 	}
 }
 
-/* Called at the end of each request. */
+/* Other sessions notice an exclusive lock and the estimates of VACUUM without a commit. */
 void
-qdb_report_position(void)
+qdb_split_after_utility(NodeTag kind)
+{
+	shows_command |= kind == T_VacuumStmt ||
+		(kind != T_TransactionStmt && (MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0);
+}
+
+static void
+report_position(void)
 {
 	XLogRecPtr	lsn = visible_end();
+	XLogRecPtr	written = Max(XactLastRecEnd, XactLastCommitEnd);
 
+	if (shows_command)
+	{
+		XLogFlush(written);
+		lsn = Max(lsn, written);
+		shows_command = false;
+	}
 	if (lsn > sent_lsn)
 		send_position(lsn);
+}
+
+void
+qdb_report_split(char status)
+{
+	if (qdb_is_reader)
+		qdb_report_reading(status, floor_timeline);
+	else
+		report_position();
 }
