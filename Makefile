@@ -84,8 +84,8 @@ build/omitted.c: always
 quantadb.so: src/exports.map $(raft_archive)
 src/core/wire/frame.o: override CPPFLAGS += -DQDB_SERVER_CRC32C
 src/http/dashboard.o: src/http/dashboard.html docs/runbook.md
-src/http/node.o src/http/patroni.o: quantadb.control
-src/http/node.o src/http/patroni.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'
+src/http/node.o src/http/patroni.o src/base/monitor/report.o: quantadb.control
+src/http/node.o src/http/patroni.o src/base/monitor/report.o: override CPPFLAGS += -DQDB_VERSION='"$(extension_version)"'
 -include src/net/libraries.mk
 -include src/bin/program.mk
 -include src/backup/program.mk

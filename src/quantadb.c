@@ -19,6 +19,7 @@
 #include "base/router_shmem.h"
 #include "base/datadir/datadir.h"
 #include "base/standby_wait.h"
+#include "base/monitor/kept_report.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "net/keys.h"
@@ -255,6 +256,7 @@ _PG_init(void)
 	shmem_startup_hook = shmem_startup;
 
 	qdb_await_unlocked_storage();
+	qdb_install_kept_report();
 	member = qdb_boot_prepare();
 	qdb_guest_prepare(member);
 	if (member)

@@ -134,3 +134,11 @@ REVOKE ALL ON FUNCTION quantadb_forget_operation(text) FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_forget_operation(text) TO quantadb_admin;
 COMMENT ON FUNCTION quantadb_forget_operation(text) IS
 	'stop an unfinished reclone, adoption or dissolution from excluding other operations';
+
+-- In the update to 0.5.0.
+CREATE FUNCTION quantadb_report(
+	timeout interval DEFAULT '10 seconds', OUT node text, OUT report text, OUT missing text) RETURNS SETOF record
+AS 'MODULE_PATHNAME', 'qdb_sql_report' LANGUAGE C VOLATILE;
+REVOKE ALL ON FUNCTION quantadb_report(interval) FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION quantadb_report(interval) TO quantadb_admin;
+COMMENT ON FUNCTION quantadb_report(interval) IS 'the parts of a bug report from all members, without secrets or rows';

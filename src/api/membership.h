@@ -10,6 +10,8 @@
 #ifndef QDB_API_MEMBERSHIP_H
 #define QDB_API_MEMBERSHIP_H
 
+#include <curl/curl.h>
+
 #include "fmgr.h"
 #include "utils/jsonb.h"
 
@@ -40,6 +42,9 @@ extern Jsonb *qdb_check_join(const QdbAddress *address, QdbTokenText *token, boo
 /* Become a member.  If that takes a clone, it begins as the function returns. */
 extern void qdb_join_cluster(const QdbAddress *address, const QdbTokenText *token, Jsonb *status,
 							 const QdbJoinOptions *options);
+
+/* Make a handle of libcurl trust only the CA in the token, which must outlive the transfer, or the external CA. */
+extern void qdb_require_cluster_certificate(CURL *curl, QdbTokenText *token);
 
 /* Does any database have a table, database or tablespace that initdb did not create? */
 extern bool qdb_has_user_tables(void);

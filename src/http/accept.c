@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/base.h"
+#include "base/datadir/datadir.h"
 #include "net/listener.h"
 
 #define MAX_CONNECTIONS		256
@@ -525,7 +526,7 @@ client_certificate(struct MHD_Connection *connection)
 }
 
 bool
-qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t who_size)
+qdb_http_member_certificate(struct MHD_Connection *connection, bool or_last_known, char *who, size_t who_size)
 {
 	QdbPeerCert peer = {.cert = client_certificate(connection)};
 	const char *why = "client did not present a member certificate";
@@ -534,17 +535,23 @@ qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t
 
 	if (key != NULL && qdb_hash_key(key, peer.key_hash))
 	{
+		QdbState   *state = or_last_known ? qdb_copy_state() : &qdb_shared->state;
+
+		if (or_last_known)
+			qdb_show_known(state);
 		(void) qdb_read_cert_name(peer.cert, &peer.name);
 		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-		member = qdb_company_certificates() ? qdb_member_by_name(&qdb_shared->state, peer.name.name) :
-			qdb_member_by_id(&qdb_shared->state, peer.name.member);
+		member = qdb_company_certificates() ? qdb_member_by_name(state, peer.name.name) :
+			qdb_member_by_id(state, peer.name.member);
 		if (member != NULL)
 		{
-			why = qdb_judge_certificate(&qdb_shared->state, &peer, qdb_shared->identity.cluster_id,
+			why = qdb_judge_certificate(state, &peer, qdb_shared->identity.cluster_id,
 										member->id, member->incarnation, member->name);
 			snprintf(who, who_size, "member %s", member->name);
 		}
 		LWLockRelease(qdb_shared->state_lock);
+		if (or_last_known)
+			pfree(state);
 	}
 	X509_free(peer.cert);
 	if (member != NULL && why == NULL && !qdb_plaintext())

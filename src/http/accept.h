@@ -32,9 +32,10 @@ extern long qdb_http_timeout(long limit);
 
 /*
  * Does this connection come with the certificate of a present member?  Fills who
- * for the journal, e.g. "member n2".
+ * for the journal, e.g. "member n2".  or_last_known: while the state is empty, the stored one counts.
  */
-extern bool qdb_http_member_certificate(struct MHD_Connection *connection, char *who, size_t who_size);
+extern bool qdb_http_member_certificate(struct MHD_Connection *connection, bool or_last_known, char *who,
+										size_t who_size);
 
 /* Does it come from another host in the clear, although quantadb.http_tls is on? */
 extern bool qdb_http_lacks_tls(struct MHD_Connection *connection);

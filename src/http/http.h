@@ -184,6 +184,9 @@ extern void qdb_get_released(const QdbHttpRequest *request, QdbHttpAnswer *answe
 
 extern void qdb_get_node(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
 
+/* ---- report.c ---- */
+extern void qdb_get_report(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbStatus *status);
+
 /* ---- pgstats.c ---- */
 typedef struct QdbServerStats
 {

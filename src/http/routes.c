@@ -45,6 +45,7 @@ static const Route routes[] = {
 	{"/readiness", QDB_METHOD_GET, READ, qdb_get_readiness, "", true},
 	{"/metrics", QDB_METHOD_GET, READ, qdb_get_metrics, ""},
 	{"/node", QDB_METHOD_GET, READ, qdb_get_node, ""},
+	{"/report", QDB_METHOD_GET, READ, qdb_get_report, ""},
 	{"/runbook", QDB_METHOD_GET, READ, qdb_get_runbook, ""},
 	{"/patroni", QDB_METHOD_GET, READ, qdb_get_patroni, ""},
 	{"/cluster", QDB_METHOD_GET, READ, qdb_get_cluster, ""},

@@ -80,6 +80,9 @@ typedef enum QdbLayer
 	QDB_LAYER_PAGE_REPAIR,
 	QDB_LAYER_FAILURE_WATCH,
 	QDB_LAYER_FULL_DISK,
+
+	/* Copies a message before a witness marks it. */
+	QDB_LAYER_REPORT,
 	QDB_LAYER_GUEST,
 
 	/* Then come the libraries that are preloaded earlier, such as Citus. */

@@ -33,6 +33,7 @@
 #include "utils/ps_status.h"
 #include "utils/wait_event.h"
 
+#include "base/monitor/kept_report.h"
 #include "base/router_pool.h"
 #include "net/tls.h"
 #include "router/proxy/feed/feed.h"
@@ -108,8 +109,7 @@ detach_from_server(void)
 	on_exit_reset();
 	pgstat_reset_wait_event_storage();
 	PG_exception_stack = NULL;
-	qdb_replace_log_hook(NULL); /* another library's hook may use shared
-								 * memory */
+	qdb_replace_log_hook(qdb_keep_message); /* other hooks may use shared memory */
 	MyProc = NULL;
 	MyLatch = &unused;
 	qdb_shared = NULL;

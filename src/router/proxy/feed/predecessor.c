@@ -21,6 +21,7 @@
 #include "miscadmin.h"
 #include "utils/memutils.h"
 
+#include "base/monitor/kept_report.h"
 #include "base/router_feed.h"
 #include "net/tls.h"
 #include "server/hooks.h"
@@ -270,7 +271,7 @@ qdb_resume_log(void)
 {
 	QdbMessage	message;
 
-	qdb_replace_log_hook(NULL);
+	qdb_replace_log_hook(qdb_keep_message);
 	while (qdb_peek_message(qdb_buffer_bytes(&unsent_log), &message))
 	{
 		write_log_message(&message);
