@@ -52,6 +52,7 @@ extern const QdbCliCommand qdb_cli_resume;
 extern const QdbCliCommand qdb_cli_config;
 extern const QdbCliCommand qdb_cli_restart;
 extern const QdbCliCommand qdb_cli_upgrade;
+extern const QdbCliCommand qdb_cli_report;
 
 /* ---- options.c ---- */
 extern void qdb_cli_add_options(const QdbCliOption *options);
@@ -92,6 +93,9 @@ extern bool qdb_cli_outcome_unknown(void);
 
 /* Did the server reject the statement? */
 extern bool qdb_cli_was_refused(void);
+
+/* Did it do so because its extension or its library lacks a function? */
+extern bool qdb_cli_lacks_function(void);
 
 /* Did a standby cancel the statement or the login, because its snapshot was in the way of replay? */
 extern bool qdb_cli_met_conflict(void);

@@ -34,6 +34,7 @@ static struct
 	char	   *message;
 	const char *hint;
 	bool		refused;		/* the server rejected the statement */
+	bool		no_function;
 	bool		sent;
 	bool		conflict;		/* with recovery */
 }			failure;
@@ -65,6 +66,7 @@ fail(const char *message, const char *hint)
 		failure.message[length - 1] = '\0';
 	failure.hint = hint;
 	failure.refused = false;
+	failure.no_function = false;
 	failure.sent = false;
 	/* libpq has no SQLSTATE for a failed login. */
 	failure.conflict = strstr(failure.message, "conflict with recovery") != NULL;
@@ -81,6 +83,12 @@ bool
 qdb_cli_was_refused(void)
 {
 	return failure.refused;
+}
+
+bool
+qdb_cli_lacks_function(void)
+{
+	return failure.no_function;
 }
 
 bool
@@ -231,6 +239,7 @@ execute(int64_t timeout_ms, const char *sql, int count, const char *const *param
 	fail(PQerrorMessage(connection), NULL);
 	failure.sent = true;
 	failure.refused = refused;
+	failure.no_function = refused && strcmp(PQresultErrorField(result, PG_DIAG_SQLSTATE), "42883") == 0;
 	failure.conflict |= is_conflict(result);
 	PQclear(result);
 	return NULL;
