@@ -267,6 +267,11 @@ paths:
       responses: *control
   /cluster/pause:
     post: {summary: Same as quantadb_pause(), security: [{token: []}], responses: *control}
+  /report:
+    get:
+      summary: This member's part of quantadb report, as text
+      security: [{token: []}]
+      responses: {"200": {description: "Versions, settings, problems, journal, log messages and metrics"}, "401": {description: No valid token}, "403": {description: The token is read-only}}
   /router/released:
     get:
       summary: The rows of quantadb_released_sessions, as the array "sessions"
