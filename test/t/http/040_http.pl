@@ -127,7 +127,7 @@ for my $path (@paths)
 {
 	(my $real = $path) =~ s/\{name\}/n1/;
 	my $known = code($r, $real, '-X', 'OPTIONS');
-	my $needs_token = $path eq '/router/released';
+	my $needs_token = $path eq '/router/released' || $path eq '/report';
 	ok($needs_token ? $known == 401 : $known == 200 || $known == 503 || $known == 204, "$path answers") or diag($known);
 }
 SKIP:
