@@ -165,7 +165,7 @@ qdb_save_report_if_due(void)
 	static uint64 saved_journal = 0;
 	static TimestampTz saved_reload = 0;
 	uint64		journal = qdb_shared->state.journal_next;	/* a torn read only causes another save */
-	QdbReportText state = {keeper->report.state, sizeof(keeper->report.state)};
+	QdbReportText state = {.size = sizeof(keeper->report.state)};
 
 	if (writing && pthread_tryjoin_np(writer, NULL) != 0)
 		return;
@@ -177,7 +177,11 @@ qdb_save_report_if_due(void)
 	saved_journal = journal;
 	saved_reload = PgReloadTime;
 	(void) pg_atomic_exchange_u32(&keeper->unsaved, 0);
+
+	/* If this fails or the process is killed meanwhile, the postmaster still has the previous state to save. */
+	state.data = palloc(state.size);
 	qdb_report_state(&state, qdb_collect_status());
+	memcpy(keeper->report.state, state.data, state.length + 1);
 	qdb_seal_kept_state(&keeper->report);
 	writing = start_writer(&writer);
 }
