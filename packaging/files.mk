@@ -1,7 +1,9 @@
-# The files for other programs: Prometheus, Grafana and systemd.  Included by the top Makefile.
+# The files for other programs: Prometheus, Grafana, systemd and keepalived.  Included by the top Makefile.
 # They go into the server's own directory, from which the user copies them.
 install: install-files
 uninstall: uninstall-files
+
+keepalived_files = keepalived.conf quantadb.conf quantadb-check.pl quantadb-reset.pl
 
 .PHONY: install-files uninstall-files
 install-files:
@@ -9,10 +11,13 @@ install-files:
 	$(INSTALL_DATA) packaging/monitoring/alerts.yml packaging/monitoring/grafana.json \
 		'$(DESTDIR)$(datadir)/quantadb/monitoring/'
 	$(INSTALL_DATA) packaging/systemd/quantadb.conf '$(DESTDIR)$(datadir)/quantadb/systemd/'
+	$(MKDIR_P) '$(DESTDIR)$(datadir)/quantadb/keepalived'
+	$(INSTALL_DATA) $(addprefix packaging/keepalived/,$(keepalived_files)) '$(DESTDIR)$(datadir)/quantadb/keepalived/'
 
 uninstall-files:
 	rm -f '$(DESTDIR)$(datadir)/quantadb/monitoring/alerts.yml' \
 		'$(DESTDIR)$(datadir)/quantadb/monitoring/grafana.json' '$(DESTDIR)$(datadir)/quantadb/systemd/quantadb.conf'
+	rm -f $(foreach name,$(keepalived_files),'$(DESTDIR)$(datadir)/quantadb/keepalived/$(name)')
 
 # Debian and PGDG keep the server's programs off the PATH.  A package has its own links, and a file
 # that the user has put there stays.

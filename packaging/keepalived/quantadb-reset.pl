@@ -1,0 +1,187 @@
+#!/usr/bin/perl
+#
+# quantadb-reset.pl ADDRESS UDP_PORT PEER,... FIFO
+#	Ends the TCP connections to the clients' address at both ends when that address moves.  keepalived runs
+#	it on every machine, and writes the changes of state to the FIFO.
+#
+# A client that is idle or waits for an answer sends nothing, and so would never notice the move.  The holder
+# therefore tells its peers of every connection, and the next holder sends each of those clients an ACK with a
+# wrong sequence number (a "tickle ACK").  The client's kernel replies with the right one, and ours answers that
+# with a reset.  A connection that is alive or already closed is not affected.
+#
+# A datagram is $MAGIC, the address, and connections: the client's address, its port and our port.
+#
+use strict;
+use warnings;
+use List::Util qw(max min);
+use Socket qw(AF_INET IPPROTO_TCP MSG_DONTWAIT SOCK_DGRAM SOCK_RAW SOL_SOCKET SO_ATTACH_FILTER INADDR_ANY
+  inet_pton pack_sockaddr_in unpack_sockaddr_in);
+use Sys::Syslog qw(openlog syslog);
+use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime);
+
+my $MAGIC = 'QDA1';
+my $PER_DATAGRAM = 150;
+my $MAX_CONNECTIONS = 100_000;
+my $LIST_SECONDS = 2;			# between complete lists
+my $GENERATION_SECONDS = 10;	# a connection is forgotten after one to two generations without a mention
+
+# Linux answers one such ACK per connection in half a second.  The later ones make up for lost packets.
+my @TICKLE_SECONDS = (0, 0.6, 1.2, 3, 6);
+
+openlog('quantadb-reset', 'pid', 'daemon');
+local $SIG{__DIE__} = sub { syslog('err', '%s', $_[0]) unless $^S };
+
+my ($address_text, $port, $peer_list, $fifo_path) = @ARGV;
+die "usage: quantadb-reset.pl IPV4_ADDRESS UDP_PORT PEER,... FIFO\n"
+  if @ARGV != 4 || $port !~ /^[1-9][0-9]*\z/ || $port > 65535;
+my ($address, @peers) =
+  map { inet_pton(AF_INET, $_) // die "\"$_\" is not an IPv4 address\n" } $address_text, split /,/, $peer_list;
+my $header = $MAGIC . $address;
+
+my ($current, $previous, $generation_ends) = ({}, {}, 0);
+my ($raw, $next_list, @tickle_times, @to_tickle);	# $raw is open while this machine holds the address
+
+sub now { return clock_gettime(CLOCK_MONOTONIC) }
+
+# Only news makes connections age, so that they are still known after a time without any holder.
+sub remember
+{
+	my (@connections) = @_;
+	($current, $previous, $generation_ends) = ({}, $current, now() + $GENERATION_SECONDS)
+	  if now() > $generation_ends || keys %$current > $MAX_CONNECTIONS;
+	@$current{@connections} = ();
+	return;
+}
+
+socket(my $udp, AF_INET, SOCK_DGRAM, 0) or die "could not create a socket: $!\n";
+bind($udp, pack_sockaddr_in($port, INADDR_ANY)) or die "could not bind UDP port $port: $!\n";
+
+sub announce
+{
+	my (@connections) = @_;
+	remember(@connections);
+	while (my @part = splice(@connections, 0, $PER_DATAGRAM))
+	{
+		send($udp, join('', $header, @part), MSG_DONTWAIT, pack_sockaddr_in($port, $_)) for @peers;
+	}
+	return;
+}
+
+sub read_announcement
+{
+	my $sender = recv($udp, my $datagram, 2048, MSG_DONTWAIT) or return;
+	my $host = (unpack_sockaddr_in($sender))[1];
+	my ($start, @connections) = unpack('a8 (a8)*', $datagram);
+	remember(@connections) if $start eq $header && length($datagram) % 8 == 0 && grep { $_ eq $host } @peers;
+	return;
+}
+
+# The kernel prints addresses as numbers in the machine's byte order.  State 01 is "established".
+sub established
+{
+	my $ours = sprintf('%08X', unpack('L', $address));
+	open(my $table, '<', '/proc/net/tcp') or die "could not read /proc/net/tcp: $!\n";
+	return map { /: $ours:(\w+) (\w+):(\w+) 01 / ? pack('L n n', hex $2, hex $3, hex $1) : () } <$table>;
+}
+
+# Returns a socket that can send any TCP segment, and receives a copy of each SYN for the address.
+sub open_raw
+{
+	my $filter = pack('(S C C L)*',
+		0xb1, 0, 0, 0,		# X = the length of the IP header
+		0x50, 0, 0, 13,		# A = the TCP flags
+		0x45, 0, 1, 2,		# if SYN is set,
+		0x06, 0, 0, 64,		# keep the headers,
+		0x06, 0, 0, 0);		# or else nothing
+	socket(my $socket, AF_INET, SOCK_RAW, IPPROTO_TCP) or die "could not create a raw socket: $!\n";
+	setsockopt($socket, SOL_SOCKET, SO_ATTACH_FILTER, pack('S x![P] P', length($filter) / 8, $filter))
+	  or die "could not attach a socket filter: $!\n";
+
+	# This fails if the address has already left again.
+	return bind($socket, pack_sockaddr_in(0, $address)) ? $socket : undef;
+}
+
+# A new connection must not wait for the next list, or its client would be missed.
+sub read_syn
+{
+	defined recv($raw, my $packet, 64, MSG_DONTWAIT) or return;
+	announce(substr($packet, 12, 4) . substr($packet, 4 * (ord($packet) & 15), 4));
+	return;
+}
+
+sub tickle
+{
+	my ($connection) = @_;
+	my ($client, $client_port, $our_port) = unpack('a4 n n', $connection);
+	my $segment = pack('n n N N C C n n n', $our_port, $client_port, 0, 0, 5 << 4, 0x10, 1024, 0, 0);
+	my $sum = unpack('%32n*', $address . $client . pack('n n', IPPROTO_TCP, length $segment) . $segment);
+	$sum = ($sum & 0xffff) + ($sum >> 16) while $sum >> 16;
+	substr($segment, 16, 2, pack('n', ~$sum & 0xffff));
+	send($raw, $segment, MSG_DONTWAIT, pack_sockaddr_in(0, $client));
+	return;
+}
+
+# After a time with two holders, the clients of the other one need a reset too.
+sub hold
+{
+	$raw //= open_raw() // return;
+	@to_tickle = keys %{ { %$previous, %$current } };
+	@tickle_times = map { now() + $_ } @TICKLE_SECONDS;
+	$next_list = now();
+	syslog('info', 'holding %s; probing %d earlier connections', $address_text, scalar @to_tickle);
+	return;
+}
+
+# The router would keep the sessions of the lost clients, with their transactions and locks.
+sub release
+{
+	return unless $raw;
+	($raw, @tickle_times) = ();
+	system('ss', '--kill', '--tcp', '--numeric', '--no-header', 'src', $address_text) == 0
+	  or syslog('warning', 'could not close the connections to %s with ss', $address_text);
+	return;
+}
+
+sub run_timers
+{
+	if (@tickle_times && now() >= $tickle_times[0])
+	{
+		shift @tickle_times;
+		tickle($_) for @to_tickle;
+	}
+	if (now() >= $next_list)
+	{
+		announce(established());
+		$next_list = now() + $LIST_SECONDS;
+	}
+	return;
+}
+
+# keepalived ends this script when it stops, but also when it reloads and keeps the address.
+my $stopping;
+local $SIG{TERM} = sub { $stopping = 1 };
+open(STDOUT, '>', '/dev/null') or die "could not open /dev/null: $!\n";
+open(my $fifo, '<', $fifo_path) or die "could not open \"$fifo_path\": $!\n";
+
+my $events = '';
+while (1)
+{
+	my $ready = '';
+	vec($ready, fileno($_), 1) = 1 for $fifo, $udp, $raw // ();
+	my $timeout = $stopping ? 0 : $raw ? max(0, min($next_list, @tickle_times) - now()) : $LIST_SECONDS;
+	next if select($ready, undef, undef, $timeout) < 0;
+	last if $stopping && !vec($ready, fileno($fifo), 1);
+	read_announcement() if vec($ready, fileno($udp), 1);
+	read_syn() if $raw && vec($ready, fileno($raw), 1);
+	if (vec($ready, fileno($fifo), 1))
+	{
+		sysread($fifo, $events, 4096, length $events) or last;
+		while ($events =~ s/^(.*)\n//)
+		{
+			my ($state) = $1 =~ /^INSTANCE "quantadb" (\w+)/ or next;
+			hold() if $state =~ /^MASTER(?:_RX_LOWER_PRI)?\z/;
+			release() if $state =~ /^(?:BACKUP|FAULT|STOP|DELETED)\z/;
+		}
+	}
+	run_timers() if $raw;
+}
