@@ -14,10 +14,10 @@
 use strict;
 use warnings;
 use List::Util qw(max min);
-use Socket qw(AF_INET IPPROTO_TCP MSG_DONTWAIT SOCK_DGRAM SOCK_RAW SOL_SOCKET SO_ATTACH_FILTER INADDR_ANY
-  inet_pton pack_sockaddr_in unpack_sockaddr_in);
+use Socket qw(AF_INET IPPROTO_TCP MSG_DONTWAIT SOCK_DGRAM SOCK_RAW SOL_SOCKET SO_ATTACH_FILTER SO_REUSEPORT
+  INADDR_ANY inet_pton pack_sockaddr_in unpack_sockaddr_in);
 use Sys::Syslog qw(openlog syslog);
-use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime);
+use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime sleep);
 
 my $MAGIC = 'QDA1';
 my $PER_DATAGRAM = 150;
@@ -26,7 +26,7 @@ my $LIST_SECONDS = 2;			# between complete lists
 my $GENERATION_SECONDS = 10;	# a connection is forgotten after one to two generations without a mention
 
 # Linux answers one such ACK per connection in half a second.  The later ones make up for lost packets.
-my @TICKLE_SECONDS = (0, 0.6, 1.2, 3, 6);
+my @TICKLE_SECONDS = (0, 0.6, 1.2, 3, 6, 12);
 
 openlog('quantadb-reset', 'pid', 'daemon');
 local $SIG{__DIE__} = sub { syslog('err', '%s', $_[0]) unless $^S };
@@ -53,7 +53,9 @@ sub remember
 	return;
 }
 
+# At a reload, the script's predecessor may still have the port.
 socket(my $udp, AF_INET, SOCK_DGRAM, 0) or die "could not create a socket: $!\n";
+setsockopt($udp, SOL_SOCKET, SO_REUSEPORT, 1) or die "could not set SO_REUSEPORT: $!\n";
 bind($udp, pack_sockaddr_in($port, INADDR_ANY)) or die "could not bind UDP port $port: $!\n";
 
 sub announce
@@ -157,20 +159,18 @@ sub run_timers
 	return;
 }
 
-# keepalived ends this script when it stops, but also when it reloads and keeps the address.
 my $stopping;
 local $SIG{TERM} = sub { $stopping = 1 };
 open(STDOUT, '>', '/dev/null') or die "could not open /dev/null: $!\n";
 open(my $fifo, '<', $fifo_path) or die "could not open \"$fifo_path\": $!\n";
 
 my $events = '';
-while (1)
+until ($stopping)
 {
 	my $ready = '';
 	vec($ready, fileno($_), 1) = 1 for $fifo, $udp, $raw // ();
-	my $timeout = $stopping ? 0 : $raw ? max(0, min($next_list, @tickle_times) - now()) : $LIST_SECONDS;
+	my $timeout = $raw ? max(0, min($next_list, @tickle_times) - now()) : $LIST_SECONDS;
 	next if select($ready, undef, undef, $timeout) < 0;
-	last if $stopping && !vec($ready, fileno($fifo), 1);
 	read_announcement() if vec($ready, fileno($udp), 1);
 	read_syn() if $raw && vec($ready, fileno($raw), 1);
 	if (vec($ready, fileno($fifo), 1))
@@ -180,8 +180,17 @@ while (1)
 		{
 			my ($state) = $1 =~ /^INSTANCE "quantadb" (\w+)/ or next;
 			hold() if $state =~ /^MASTER(?:_RX_LOWER_PRI)?\z/;
-			release() if $state =~ /^(?:BACKUP|FAULT|STOP|DELETED)\z/;
+			release() if $state =~ /^(?:BACKUP|FAULT|DELETED)\z/;
 		}
 	}
 	run_timers() if $raw;
+}
+
+# keepalived ends this script before it removes the address, but also at a reload, which keeps the address.
+close $udp;
+for (1 .. 25)
+{
+	release() if $raw && `ip -oneline address show to $address_text` eq '';
+	last unless $raw;
+	sleep 0.2;
 }

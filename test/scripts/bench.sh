@@ -39,6 +39,7 @@ try_to_install() { "$@" || echo "bench: \"$*\" failed; what needs those packages
 test/scripts/deps.sh cluster
 ! is_chosen commit_counts instructions router_instructions || try_to_install scripts/deps.sh valgrind
 ! is_chosen pool router router_instructions || try_to_install scripts/deps.sh pgbouncer
+! is_chosen address || try_to_install scripts/deps.sh keepalived
 ! is_chosen auto || try_to_install scripts/deps.sh pgpool2
 ! is_chosen restart || try_to_install scripts/deps.sh python3-psycopg2
 ! is_chosen frameworks || try_to_install test/scripts/deps.sh applications
