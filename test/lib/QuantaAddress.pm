@@ -102,7 +102,8 @@ sub states { my ($self, $i) = @_; return $self->log_of($i) =~ /\(quantadb\) Ente
 sub await_state
 {
 	my ($self, $i, $state) = @_;
-	return $self->{cluster}->wait_for(sub { ($self->states($i))[-1] eq $state }, 30, "keepalived of n$i is $state");
+	return $self->{cluster}->wait_for(sub { ('', $self->states($i))[-1] eq $state },
+		30, "keepalived of n$i is $state");
 }
 
 # How often any machine has taken the address.
