@@ -70,5 +70,6 @@ my ($reason) = $readiness =~ /"reason": *"([^"]*)/;
 $reason //= "no answer from 127.0.0.1 port $http_port; check quantadb.listen_addresses";
 
 # A former primary is not ready while it rejoins, but its router works, and a move would end the sessions.
+# The router of a drained node works too, but its machine is about to be stopped.
 exit 0 if $reason !~ /drain/ && holds_address() && router_reaches_primary();
 fail($reason);
