@@ -42,6 +42,7 @@ my ($current, $previous, $generation_ends) = ({}, {}, 0);
 my ($raw, $next_list, @tickle_times, @to_tickle);	# $raw is open while this machine holds the address
 
 sub now { return clock_gettime(CLOCK_MONOTONIC) }
+sub has_address { return `ip -oneline address show to $address_text` ne '' }
 
 # Only news makes connections age, so that they are still known after a time without any holder.
 sub remember
@@ -164,6 +165,9 @@ local $SIG{TERM} = sub { $stopping = 1 };
 open(STDOUT, '>', '/dev/null') or die "could not open /dev/null: $!\n";
 open(my $fifo, '<', $fifo_path) or die "could not open \"$fifo_path\": $!\n";
 
+# After a reload, keepalived 2.2.7 does not repeat that this machine holds the address.
+hold() if has_address();
+
 my $events = '';
 until ($stopping)
 {
@@ -190,7 +194,7 @@ until ($stopping)
 close $udp;
 for (1 .. 25)
 {
-	release() if $raw && `ip -oneline address show to $address_text` eq '';
+	release() if $raw && !has_address();
 	last unless $raw;
 	sleep 0.2;
 }
