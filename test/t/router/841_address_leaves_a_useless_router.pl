@@ -55,7 +55,9 @@ sub moves
 
 moves('a frozen router', 5, sub { kill 'STOP', $c->routers(@_) }, sub { kill 'CONT', $c->routers(@_) });
 moves('a stopped server', 5, sub { $c->stop(@_) }, sub { $c->start(@_) });
-moves('a stopped keepalived', 1, sub { $address->stop(@_) }, sub { $address->start(@_) });
+
+# keepalived exits a second after it has given the address up.
+moves('a stopped keepalived', 2, sub { $address->stop(@_) }, sub { $address->start(@_) });
 SKIP:
 {
 	skip('this server cannot drain a node', 2) unless $c->sql($c->await_primary, "SELECT to_regproc('quantadb_drain')");
