@@ -81,6 +81,7 @@ typedef struct QdbFeature
 	F(backlog) \
 	F(backup) \
 	F(bootstrap) \
+	F(callback) \
 	F(compare) \
 	F(config) \
 	F(link) \

@@ -6,7 +6,7 @@
  * A worker that is killed cannot clean up, so a supervisor stands between it
  * and the command.  The two share a socket.  When the supervisor reads the end
  * of the stream, it terminates the command; when the command has ended, it
- * writes the exit status.
+ * writes the exit status, and any output that it has captured.
  *
  * The supervisor adopts the command's orphans.  That lets it find processes
  * that left the process group, and keeps them from a postmaster that is
@@ -21,6 +21,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -37,6 +38,10 @@
 #define TERM_POLLS		(2000 / POLL_MS)	/* until SIGKILL follows SIGTERM */
 #define KILL_POLLS		(10000 / POLL_MS)	/* until the supervisor gives up */
 #define CANNOT_RUN		126		/* the shell's exit code for that */
+
+/* In the supervisor: the pipe for the output, if that is captured, and its last bytes. */
+static int	output_pipe[2] = {-1, -1};
+static char output[QDB_JOB_OUTPUT_SIZE];
 
 /* An inherited listening socket would keep a restarted worker from binding its port. */
 static void
@@ -72,6 +77,8 @@ prepare_command(void)
 {
 	(void) setpgid(0, 0);
 	(void) dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+	if (output_pipe[1] >= 0)
+		(void) dup2(output_pipe[1], STDERR_FILENO);
 
 	/* The logging collector captures only standard error for certain. */
 	(void) dup2(STDERR_FILENO, STDOUT_FILENO);
@@ -120,17 +127,56 @@ end_processes(pid_t command, int *status)
 	}
 }
 
+/* Reads once, so that a flood blocks its writer and costs no processor time.  The result is one line of ASCII. */
+static void
+read_output(void)
+{
+	static char text[QDB_JOB_OUTPUT_SIZE + 65536];
+	size_t		kept = strlcpy(text, output, sizeof(output));
+	ssize_t		got = output_pipe[0] >= 0 ? read(output_pipe[0], text + kept, sizeof(text) - sizeof(output)) : 0;
+	size_t		length = kept + Max(got, 0);
+	size_t		wanted = Min(length, sizeof(output) - 1);
+
+	for (size_t i = 0; i < wanted; i++)
+	{
+		unsigned char byte = text[length - wanted + i];
+
+		output[i] = byte < ' ' ? ' ' : byte > '~' ? '?' : byte;
+	}
+}
+
+/*
+ * The supervisor of a killed worker needs a while to end its command.  It holds a lock on the data directory until it
+ * exits.  Returns false if the caller has stopped the job.  A file system without locks must not keep it from running.
+ */
+static bool
+await_other_jobs(struct pollfd *caller)
+{
+	int			fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	while (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK && poll(caller, 1, POLL_MS) <= 0)
+		;
+	return poll(caller, 1, 0) <= 0;
+}
+
 /* Returns the command's wait status.  All signals stay blocked. */
 static int
-supervise(const char *command, bool adopts)
+supervise(const QdbJob *job, const char *command)
 {
-	const char *argv[] = {"sh", "-c", command, NULL};
+	const char *argv[4 + QDB_JOB_MAX_ARGUMENTS + 1] = {"sh", "-c", command, "sh"};
 	struct pollfd caller = {.fd = SOCKET_FD,.events = POLLIN};
+	bool		adopts = !job->starts_servers;
 	int			status = -1;
 	pid_t		pid;
 
 	(void) setsid();
 	(void) prctl(PR_SET_CHILD_SUBREAPER, adopts ? 1 : 0);
+	for (int i = 0; job->arguments != NULL && i < QDB_JOB_MAX_ARGUMENTS && job->arguments[i] != NULL; i++)
+		argv[4 + i] = job->arguments[i];
+	if (job->exclusive && !await_other_jobs(&caller))
+		return W_EXITCODE(0, SIGTERM);
+	if (job->captures && (pipe2(output_pipe, O_CLOEXEC) != 0 || fcntl(output_pipe[0], F_SETFL, O_NONBLOCK) != 0))
+		return W_EXITCODE(CANNOT_RUN, 0);
 	pid = qdb_spawn("/bin/sh", argv, SIGKILL, prepare_command);
 	if (pid < 0)
 		return W_EXITCODE(CANNOT_RUN, 0);
@@ -138,8 +184,9 @@ supervise(const char *command, bool adopts)
 	/* The child does the same, but may not have run yet when it is signaled. */
 	(void) setpgid(pid, pid);
 	while (reap_children(pid, &status) && status == -1 && poll(&caller, 1, POLL_MS) <= 0)
-		;
+		read_output();
 	end_processes(pid, &status);
+	read_output();
 	if (!adopts)
 		(void) kill(-pid, SIGKILL);
 	return status == -1 ? W_EXITCODE(0, SIGKILL) : status;
@@ -168,8 +215,9 @@ qdb_start_job(QdbJob *job, const char *title, const char *command)
 		/* A postmaster does not start while the old segment is attached. */
 		PGSharedMemoryDetach();
 		init_ps_display(title);
-		status = supervise(command, !job->starts_servers);
+		status = supervise(job, command);
 		(void) send(SOCKET_FD, &status, sizeof(status), MSG_NOSIGNAL);
+		(void) send(SOCKET_FD, output, strlen(output), MSG_NOSIGNAL);
 		_exit(0);
 	}
 	saved_errno = errno;
@@ -201,6 +249,8 @@ qdb_job_has_ended(QdbJob *job, int *status)
 	/* A supervisor that was killed has sent nothing, and the shell died with it. */
 	if (recv(job->socket, status, sizeof(*status), 0) != sizeof(*status))
 		*status = W_EXITCODE(0, SIGKILL);
+	memset(job->output, 0, sizeof(job->output));
+	(void) recv(job->socket, job->output, sizeof(job->output) - 1, 0);
 	close(job->socket);
 	job->supervisor = 0;
 	return true;

@@ -20,12 +20,23 @@
  */
 extern pid_t qdb_spawn(const char *program, const char *const argv[], int death_signal, bool (*prepare) (void));
 
+#define QDB_JOB_MAX_ARGUMENTS	8
+#define QDB_JOB_OUTPUT_SIZE		512
+
 typedef struct QdbJob
 {
 	pid_t		supervisor;		/* 0: not running */
 	int			socket;
 	bool		starts_servers; /* set by the caller: processes that leave the
 								 * process group keep running */
+
+	/* The caller can also set these. */
+	const char *const *arguments;	/* $1 and so on, ended by NULL; not in shared memory */
+	bool		exclusive;		/* it waits for the end of any other such job, even
+								 * of an earlier server process */
+	bool		captures;		/* its output goes to "output", not to the log */
+
+	char		output[QDB_JOB_OUTPUT_SIZE];	/* the last bytes, once it has ended */
 } QdbJob;
 
 /* title is shown by ps.  On failure, returns false with errno set. */

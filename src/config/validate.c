@@ -59,6 +59,12 @@ qdb_require_shareable(const char *name)
 				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
 				 errmsg("cannot change \"%s\" on a cluster member", name),
 				 errdetail("QuantaDB manages the parameters that replication and failover depend on.")));
+	if (qdb_config_lists("quantadb.role_change_command", name))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),
+				 errmsg("parameter \"%s\" cannot be changed for the whole cluster", name),
+				 errdetail("It names a program on the machine of one member."),
+				 errhint("Change it on each member, one at a time.")));
 	if (qdb_config_lists(per_member, name))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANT_CHANGE_RUNTIME_PARAM),

@@ -284,6 +284,7 @@ for my $case (
 	[ qr/size/, storage => { size => '10GB' } ],
 	[ qr/quantadb.voters/, parameters => { 'quantadb.voters' => 'a' } ],
 	[ qr/Port cannot be set/, parameters => { Port => 1 } ],
+	[ qr/use a webhook/, parameters => { 'quantadb.Role_change_command' => 'true' } ],
 	[ qr/set twice/, parameters => { TimeZone => 'UTC', timezone => 'CET' } ],
 	[ qr/work_mem/, parameters => { work_mem => "1MB\nport = 1" } ],
 	[ qr/archive_command cannot be set/, backup => \%store, parameters => { archive_command => 'true' } ],

@@ -29,6 +29,7 @@
 	K(NOT_ELIGIBLE, "not_eligible", WARNING, "a-node-is-not-eligible") \
 	K(NOT_LISTENING, "not_listening", WARNING, "clients-cannot-connect-to-a-node") \
 	K(RELOAD_FAILED, "reload_failed", WARNING, "a-reload-has-failed") \
+	K(ROLE_COMMAND_FAILED, "role_command_failed", WARNING, "the-role-change-command-fails") \
 	K(WAKE_INCOMPLETE, "wake_incomplete", WARNING, "a-sleep-or-wake-is-incomplete") \
 	K(SLEEP_FAILED, "sleep_failed", WARNING, "a-sleep-or-wake-is-incomplete") \
 	K(PAUSED, "failover_paused", WARNING, "quantadbpaused") \

@@ -31,6 +31,9 @@
   {{- if regexMatch "^(include|include_dir|include_if_exists|port|listen_addresses|data_directory|hba_file|config_file|unix_socket_directories|quantadb[.](voters|cluster_name|secret_file|found|join_as|stop_if_blank|node_name|advertise_host|listen_addresses|[a-z_]+_port))$" (lower $parameter) }}
     {{- fail (printf "parameter %s cannot be set, because the chart controls it" $parameter) }}
   {{- end }}
+  {{- if eq (lower $parameter) "quantadb.role_change_command" }}
+    {{- fail (printf "parameter %s cannot be set for all pods; use a webhook instead" $parameter) }}
+  {{- end }}
   {{- if not (kindIs "invalid" $value) }}
     {{- if hasKey $parameters (lower $parameter) }}
       {{- fail (printf "parameter %s is set twice" $parameter) }}
