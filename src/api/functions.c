@@ -300,9 +300,8 @@ qdb_sql_join_token(PG_FUNCTION_ARGS)
 	PG_RETURN_TEXT_P(cstring_to_text(qdb_create_join_token(role, ttl)));
 }
 
-/* The name of a node, for a request; an error where it is none. */
-static void
-node_argument(char *node, const struct varlena *name)
+void
+qdb_node_argument(char *node, const struct varlena *name)
 {
 	char	   *typed = qdb_utf8_argument(name);
 
@@ -342,7 +341,7 @@ qdb_sql_promote(PG_FUNCTION_ARGS)
 	qdb_refuse_in_block("quantadb_promote()");
 	qdb_require_member();
 	if (!PG_ARGISNULL(0))
-		node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
+		qdb_node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
 	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
@@ -359,7 +358,7 @@ qdb_sql_promote_node(PG_FUNCTION_ARGS)
 	qdb_require_arguments(fcinfo, 1);
 	own = TextDatumGetCString(qdb_text_datum(qdb_shared->identity.name));
 	if (strcmp(own, text_to_cstring(PG_GETARG_TEXT_PP(0))) != 0)
-		node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
+		qdb_node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
 	qdb_stop_holding_replay(fcinfo);
 	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
 }
@@ -372,7 +371,7 @@ run_wish(QdbRequestKind kind, const struct varlena *name, int role, const char *
 
 	request->kind = kind;
 	request->args.member.role = role;
-	node_argument(request->args.member.node, name);
+	qdb_node_argument(request->args.member.node, name);
 	qdb_run_request(request, WISH_TIMEOUT_MS, what);
 	if (request->message[0] != '\0')
 		ereport(WARNING,

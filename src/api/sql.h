@@ -22,6 +22,9 @@ extern void qdb_run_request(QdbRequest *request, int timeout_ms, const char *wha
 /* Commits a command in Raft; error unless it was done. */
 extern void qdb_run_command(QdbCommand *command, const char *what);
 
+/* The name of a node, for a request; an error where it is none. */
+extern void qdb_node_argument(char *node, const struct varlena *name);
+
 /* Raises an error if another operation excludes it. */
 extern void qdb_record_dissolution(void);
 

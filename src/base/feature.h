@@ -84,6 +84,7 @@ typedef struct QdbFeature
 	F(callback) \
 	F(compare) \
 	F(config) \
+	F(drain) \
 	F(link) \
 	F(multimaster) \
 	F(region) \

@@ -85,7 +85,7 @@ qdb_awaits_promotion(int pid)
 		const QdbRequest *request = &qdb_shared->requests[i];
 
 		if (request->state == QDB_REQUEST_TAKEN && request->pid == pid &&
-			(request->kind == QDB_REQ_PROMOTE || request->kind == QDB_REQ_SWAP))
+			(request->kind == QDB_REQ_PROMOTE || request->kind == QDB_REQ_SWAP || request->kind == QDB_REQ_DRAIN))
 			found = true;
 	}
 	LWLockRelease(qdb_shared->state_lock);

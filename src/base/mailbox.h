@@ -33,6 +33,7 @@ typedef enum QdbRequestKind
 	QDB_REQ_RECOVER_REGION,		/* answered like QDB_REQ_RECOVER */
 	QDB_REQ_CONFIG,				/* a QDB_CMD_CONFIG; see config/change.c */
 	QDB_REQ_LEAVE,				/* this server stops being a member */
+	QDB_REQ_DRAIN,				/* the answer's text is what remains, or empty */
 	QDB_NREQUEST_KINDS
 } QdbRequestKind;
 
@@ -88,6 +89,12 @@ typedef union QdbRequestArgs
 		char		node[QDB_NAME_SIZE];	/* empty: this one */
 		bool		force;
 	}			promote;
+	struct
+	{
+		char		node[QDB_NAME_SIZE];
+		bool		undo;
+		int			wait_ms;	/* for the primary role and the sessions to move */
+	}			drain;
 	struct
 	{
 		char		region[QDB_NAME_SIZE];

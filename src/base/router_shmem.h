@@ -25,7 +25,7 @@ typedef struct QdbMemberRoute
 	QdbAddresses addresses;
 	bool		reachable;		/* recently reachable */
 	bool		timed_out;		/* was reachable, but has timed out */
-	bool		replica;		/* a streaming replica, not a witness */
+	bool		replica;		/* a streaming replica, neither witness nor drained */
 	uint16		router_port;	/* for forwarded cancel requests; 0 for this
 								 * node, or if it takes none */
 } QdbMemberRoute;

@@ -28,6 +28,7 @@
 #include "base/mailbox.h"
 #include "base/problems.h"
 #include "base/stats.h"
+#include "core/drain/progress.h"
 #include "core/wal/pace.h"
 #include "core/wal/slots.h"
 #include "core/wal/mark.h"
@@ -77,6 +78,7 @@ typedef struct QdbPeerStatus
 	uint32		level;			/* core/state/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
 	QdbPace		pace;
+	QdbDrainProgress drain;
 } QdbPeerStatus;
 
 /*
@@ -453,6 +455,7 @@ typedef struct QdbShared
 	QdbPeerStatus peers[QDB_MAX_MEMBERS];	/* coordinator; under state_lock */
 	int64		flush_lag_us;	/* of this node; like peers */
 	QdbPace		pace;			/* likewise */
+	QdbDrainProgress drain;		/* likewise */
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */
 	ConditionVariable request_done;
 

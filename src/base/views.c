@@ -47,8 +47,8 @@ qdb_describe_node(const QdbNodeStatus *node, TimestampTz now)
 	add(&row, "lag_bytes", QDB_KNOWN(node->lag_bytes));
 	add(&row, "lag_ms", QDB_MS(node->lag_us));
 	add(&row, "priority", QDB_INT4(member->priority));
-	add(&row, "eligible", QDB_BOOL(node->eligible));
-	add(&row, "why_not", QDB_TEXT(node->why_not));
+	add(&row, "eligible", QDB_BOOL(node->eligible && member->drained_us == 0));
+	add(&row, "why_not", QDB_TEXT(node->eligible && member->drained_us != 0 ? "the node is drained" : node->why_not));
 	add(&row, "resync", QDB_TEXT(node->progress.step));
 	add(&row, "resync_done", QDB_NULL_IF(node->progress.step[0] == '\0', QDB_KNOWN(node->progress.done)));
 	add(&row, "resync_total", QDB_NULL_IF(node->progress.total == 0, QDB_KNOWN(node->progress.total)));

@@ -45,6 +45,8 @@ typedef struct QdbCliCommand
 
 extern const QdbCliCommand qdb_cli_status;
 extern const QdbCliCommand qdb_cli_switchover;
+extern const QdbCliCommand qdb_cli_drain;
+extern const QdbCliCommand qdb_cli_undrain;
 extern const QdbCliCommand qdb_cli_reclone;
 extern const QdbCliCommand qdb_cli_verify;
 extern const QdbCliCommand qdb_cli_pause;

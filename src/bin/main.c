@@ -17,6 +17,8 @@
 static const QdbCliCommand *const commands[] = {
 	&qdb_cli_status,
 	&qdb_cli_switchover,
+	&qdb_cli_drain,
+	&qdb_cli_undrain,
 	&qdb_cli_reclone,
 	&qdb_cli_verify,
 	&qdb_cli_pause,

@@ -93,7 +93,7 @@ update_route(QdbMemberRoute *known, const QdbMember *member, bool resolve)
 		route.router_port = peer->router_port;
 		state = peer->state;
 	}
-	route.replica = route.reachable && !member->witness && strcmp(state, "replica") == 0;
+	route.replica = route.reachable && !member->witness && member->drained_us == 0 && strcmp(state, "replica") == 0;
 	return update(known, &route, sizeof(route));
 }
 

@@ -72,7 +72,7 @@ has_successor(const QdbStatus *status)
 	{
 		const QdbMember *member = status->nodes[i].member;
 
-		if (!status->nodes[i].primary && qdb_is_data_voter(member) && member->priority > 0)
+		if (!status->nodes[i].primary && qdb_is_data_voter(member) && member->priority > 0 && member->drained_us == 0)
 			return true;
 	}
 	return false;

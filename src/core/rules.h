@@ -80,6 +80,9 @@ typedef enum QdbRule
 								 * its WAL */
 	QDB_RULE_EARLY_SCAN,		/* I33: and before it is consistent */
 	QDB_RULE_FASTEST,			/* liveness: who has replayed most is elected */
+	QDB_RULE_SPARE_DRAINED,		/* liveness: a drained node is not elected if
+								 * another can be */
+	QDB_RULE_DRAINED_LAST,		/* liveness: but it is if no other can */
 	QDB_RULE_CA_KEY,			/* liveness: every majority of the voters has
 								 * the CA's key */
 	QDB_RULE_EVERY_PROMISE,		/* I17: every listed server has promised, not

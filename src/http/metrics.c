@@ -249,7 +249,8 @@ put_nodes(StringInfo out, const QdbStatus *status)
 		put_sample(out, "member_router", "node", status->nodes[i].member->name, status->nodes[i].member->router);
 	put_family(out, "member_eligible", "gauge", "1 if the member is eligible to become the primary.");
 	for (int i = 0; i < status->nnodes; i++)
-		put_sample(out, "member_eligible", "node", status->nodes[i].member->name, status->nodes[i].eligible);
+		put_sample(out, "member_eligible", "node", status->nodes[i].member->name,
+				   status->nodes[i].eligible && status->nodes[i].member->drained_us == 0);
 	put_family(out, "replication_lag_bytes", "gauge", "WAL that the member has not yet flushed.");
 	for (int i = 0; i < status->nnodes; i++)
 	{

@@ -58,6 +58,7 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_EARLY_CRASH] = "early_crash",
 	[SIM_BARE_TIMELINE] = "bare_timeline",
 	[SIM_SLOW_REPLAY] = "slow_replay",
+	[SIM_DRAINED] = "drained",
 	[SIM_REPLACED] = "replaced",
 	[SIM_RAFT_DAMAGE] = "raft_damage",
 	[SIM_LISTED] = "listed",
@@ -89,6 +90,8 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_RECEIVE_AHEAD] = SIM_SLOW_REPLAY,
 		[QDB_RULE_EARLY_SCAN] = SIM_SLOW_REPLAY,
 		[QDB_RULE_FASTEST] = SIM_SLOW_REPLAY,
+		[QDB_RULE_SPARE_DRAINED] = SIM_DRAINED,
+		[QDB_RULE_DRAINED_LAST] = SIM_DRAINED,
 		[QDB_RULE_FLOOR] = SIM_DAMAGED_WAL,
 		[QDB_RULE_LOST_FLOOR] = SIM_LOST_FLOOR,
 		[QDB_RULE_KNOWN_COMMIT] = SIM_REVERTED_WAL,
@@ -156,7 +159,7 @@ sim_directed_profile(SimProfile * p)
 	if (p->family == SIM_UNDIRECTED || p->family >= SIM_REGIONS)
 		return;
 	if (p->family == SIM_STOPPED_CANDIDATE || p->family == SIM_REVERTED_WAL || p->family == SIM_SLOW_REPLAY ||
-		p->family == SIM_LATE_PRIMARY || sim_chance(80))
+		p->family == SIM_LATE_PRIMARY || p->family == SIM_DRAINED || sim_chance(80))
 		sim_omit_faults(p);
 	p->voters = p->family == SIM_OLD_ACKS ? 5 : p->family == SIM_LAST_VOTER ? 2 : 3;
 	p->members = p->force = p->async = p->wipes = p->wild_clocks = false;
@@ -175,7 +178,7 @@ sim_directed_profile(SimProfile * p)
 		p->no_reads = true;
 		p->length_us = 7 * SIM_SECOND;
 	}
-	else if (p->family == SIM_SLOW_REPLAY)
+	else if (p->family == SIM_SLOW_REPLAY || p->family == SIM_DRAINED)
 	{
 		p->no_reads = true;
 		p->length_us = 6 * SIM_SECOND;
@@ -1190,6 +1193,50 @@ slow_replay(void)
 	return 0;
 }
 
+/* Asks for the drain unless the holder shows it. */
+static bool
+drain(const SimNode * node)
+{
+	QdbCommand	command = {.type = QDB_CMD_DRAIN,.member.id = node->disk.identity.member,.flag = true};
+
+	if (qdb_member_by_id(&script.holder->shared->state, command.member.id)->drained_us != 0)
+		return true;
+	(void) sim_request(script.holder, &command);
+	return false;
+}
+
+/* The primary fails.  A drained standby, which may have the most WAL, wins only if the other is drained too. */
+static int64
+drained(void)
+{
+	bool		both = sim.seed % 3 == 0;
+
+	switch (script.step)
+	{
+		case 0:
+			return find_actors() ? go_on(POLL_US) : POLL_US;
+		case 1:
+			if (!drain(script.other[0]) || (both && !drain(script.other[1])))
+				return 50 * SIM_MS;
+			if (sim.seed % 2 == 0)
+				cut_both(SIM_STREAMS, script.holder, script.other[1]);
+			return go_on(50 * SIM_MS);
+		case 2:
+			sim_server_kill(script.holder, sim_chance(50));
+			mend(SIM_STREAMS);
+			return go_on(POLL_US);
+		case 3:
+			if (next_holder() == script.other[0] && !both)
+				sim_violation("liveness", "%s is elected, although it is drained", script.other[0]->host);
+			else if (next_holder() != NULL)
+				return 0;
+			else if (lasts(4 * SIM_SECOND))
+				sim_violation("liveness", "no node is elected");
+			return POLL_US;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -1214,6 +1261,7 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_EARLY_CRASH] = early_crash,
 	[SIM_BARE_TIMELINE] = bare_timeline,
 	[SIM_SLOW_REPLAY] = slow_replay,
+	[SIM_DRAINED] = drained,
 };
 
 static void

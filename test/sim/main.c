@@ -106,6 +106,8 @@ static const struct
 	[QDB_RULE_RECEIVE_AHEAD] = {"receiver_ahead_of_replay",.liveness = true},
 	[QDB_RULE_EARLY_SCAN] = {"voter_before_consistency",.liveness = true},
 	[QDB_RULE_FASTEST] = {"fastest_replay_wins",.liveness = true},
+	[QDB_RULE_SPARE_DRAINED] = {"drained_node_stands_back",.liveness = true},
+	[QDB_RULE_DRAINED_LAST] = {"drained_node_as_last_resort",.liveness = true},
 	[QDB_RULE_EVERY_SURVIVOR] = {"every_survivor_answers"},
 	[QDB_RULE_ONE_CANDIDATE] = {"one_candidate"},
 	[QDB_RULE_MOST_WAL] = {"founder_has_most_wal"},

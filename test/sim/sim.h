@@ -423,6 +423,7 @@ typedef enum SimFamily
 	SIM_EARLY_CRASH,			/* a primary crashes before its first checkpoint */
 	SIM_BARE_TIMELINE,			/* or before its epoch record, and returns sick */
 	SIM_SLOW_REPLAY,			/* writes need a standby that is far behind */
+	SIM_DRAINED,				/* one standby is drained, or both are */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_RAFT_DAMAGE,			/* raft_damage.c */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */

@@ -131,6 +131,16 @@ members_without_reports_are_judged(void)
 }
 
 static void
+a_forgotten_drain_becomes_a_warning(void)
+{
+	sound_cluster();
+	state.members[2].drained_us = cluster.unix_us - 3599 * SECOND;
+	CHECK(cluster_has("healthy", "member_drained:3"));
+	cluster.unix_us += SECOND;
+	CHECK(cluster_has("degraded", "drained_too_long:3"));
+}
+
+static void
 old_reports_do_not_mislead(void)
 {
 	static QdbProblemReport report;
@@ -281,6 +291,7 @@ static const Test tests[] = {
 	TEST(a_primary_judges_itself),
 	TEST(an_intended_delay_is_no_lag),
 	TEST(members_without_reports_are_judged),
+	TEST(a_forgotten_drain_becomes_a_warning),
 	TEST(old_reports_do_not_mislead),
 	TEST(a_fence_counts_once),
 	TEST(a_report_keeps_the_most_severe_and_unknown_kinds),

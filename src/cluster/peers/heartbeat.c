@@ -121,6 +121,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->known_commit = qdb_known_commit();
 	beat->unix_us = (uint64) qdb_unix_us();
 	beat->fitness = qdb_co.fitness;
+	beat->drain = qdb_co.drain;
 	beat->features |= QDB_FEATURE_PAGES;
 	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
@@ -305,6 +306,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->router_port = beat->router_port;
 	peer->slots_lost = beat->slots_lost;
 	peer->pace = beat->pace;
+	peer->drain = beat->drain;
 	peer->kept_from = beat->kept_from;
 	peer->redo = beat->redo;
 	peer->promised = beat->promised;
@@ -405,6 +407,7 @@ qdb_publish_peers(void)
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	qdb_shared->flush_lag_us = qdb_measure_own_lag();
 	qdb_shared->pace = qdb_co.pace;
+	qdb_shared->drain = qdb_co.drain;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		QdbPeer    *peer = qdb_mesh_slot(i);
@@ -427,6 +430,7 @@ qdb_publish_peers(void)
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
 		status->pace = peer->pace;
+		status->drain = peer->drain;
 	}
 	LWLockRelease(qdb_shared->state_lock);
 }

@@ -76,6 +76,7 @@ typedef struct QdbPeer
 	uint16		router_port;
 	QdbSlotsLost slots_lost;
 	QdbPace		pace;
+	QdbDrainProgress drain;
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
 	bool		able;

@@ -119,7 +119,8 @@ can_take_over(const QdbState *state, const QdbRestartView *view)
 {
 	const QdbMember *self = qdb_member_by_id(state, view->self);
 
-	return view->eligible || (is_paused(view) && qdb_is_data_voter(self) && self->priority > 0);
+	return self->drained_us == 0 &&
+		(view->eligible || (is_paused(view) && qdb_is_data_voter(self) && self->priority > 0));
 }
 
 static QdbRestartStep

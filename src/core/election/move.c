@@ -86,6 +86,12 @@ judge_target(const QdbState *state, const QdbLeaderView *view, const QdbMember *
 			"Set quantadb.priority above 0 on that node and reload the configuration.");
 		return QDB_PRIORITY_ZERO;
 	}
+	if (target->drained_us != 0)
+	{
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is drained", target->name);
+		snprintf(hint, QDB_REASON_SIZE, "%s", "Call quantadb_undrain() first, or promote another node.");
+		return QDB_DRAINED;
+	}
 	if (!has_majority(state, view))
 	{
 		say(why, hint, "a majority of voters is not reachable from this node; nothing was changed",

@@ -29,6 +29,8 @@ is_better(const QdbState *state, const QdbRehearsalNode *a, const QdbRehearsalNo
 	const QdbMember *ma = qdb_member_by_id(state, a->member);
 	const QdbMember *mb = qdb_member_by_id(state, b->member);
 
+	if ((ma->drained_us != 0) != (mb->drained_us != 0))
+		return mb->drained_us != 0;
 	if (is_behind(a, b) || is_behind(b, a))
 		return is_behind(b, a);
 	if (a->wal_end != b->wal_end)
@@ -60,6 +62,8 @@ explain(const QdbSuccessors *view, const QdbRehearsalNode *target, const QdbRehe
 		snprintf(r->why_not, sizeof(r->why_not), "the node is already the primary");
 	else if (target->why_not[0] != '\0')
 		snprintf(r->why_not, sizeof(r->why_not), "%s", target->why_not);
+	else if (qdb_member_by_id(state, target->member)->drained_us != 0)
+		snprintf(r->why_not, sizeof(r->why_not), "the node is drained");
 	else if (chosen == NULL)
 		snprintf(r->why_not, sizeof(r->why_not), "without the primary, there would be no majority of voters or no eligible node");
 	else if (view->primary != 0 && !qdb_switchover_is_short(view, target->member, why))

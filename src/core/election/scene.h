@@ -22,6 +22,7 @@ typedef struct Scene
 	const QdbPeerView *holder;	/* who holds it, or held it last; or NULL */
 	bool		best_only;		/* eligible: not who failed to open last, nor
 								 * who has a reservation or is outpaced */
+	bool		spares_drained; /* nor, with best_only, who is drained */
 } Scene;
 
 static inline const char *

@@ -10,11 +10,15 @@
 #include <string.h>
 
 #include "core/election/progress.h"
+#include "core/rules.h"
 #include "core/sleep/history.h"
 
 #define WAIT_FOR_REPORTS_US		100000
 #define WAIT_FOR_WANTED_MS		1000
 #define WAIT_FOR_SLEEPER_MS		5000
+
+/* To spare a drained node, writes wait for the replay of at most this much WAL. */
+#define SPARING_BYTES			(64 * 1024 * 1024)
 
 /* It had the seat before this epoch, in this boot, and did not open. */
 static bool
@@ -27,6 +31,14 @@ failed_to_open(const Scene *scene, const QdbReport *report)
 		last->holder == report->member && last->boot == report->boot;
 }
 
+static bool
+is_drained(const Scene *scene, uint64_t id)
+{
+	const QdbMember *member = qdb_member_by_id(scene->state, id);
+
+	return member != NULL && member->drained_us != 0;
+}
+
 /* May it take the seat now?  In the boot that reported, or it must report again. */
 static bool
 is_fit(const Scene *scene, uint64_t member)
@@ -36,7 +48,25 @@ is_fit(const Scene *scene, uint64_t member)
 
 	return peer != NULL && report != NULL && peer->able && is_connected(scene, member) &&
 		peer->boot == report->boot && !peer->wal_damaged &&
-		!(scene->best_only && (failed_to_open(scene, report) || qdb_has_reservation(peer)));
+		!(scene->best_only && (failed_to_open(scene, report) || qdb_has_reservation(peer))) &&
+		!(scene->best_only && scene->spares_drained && is_drained(scene, member)) &&
+		(QDB_KEEPS(QDB_RULE_DRAINED_LAST, true) || !is_drained(scene, member));
+}
+
+/* Otherwise, a drained node is better than one that has a fault or is far behind. */
+static bool
+has_undrained_choice(const Scene *scene)
+{
+	for (uint32_t i = 0; i < scene->state->nreports; i++)
+	{
+		const QdbReport *report = &scene->state->reports[i];
+		const QdbPeerView *peer = qdb_peer_in(scene->view, report->member);
+
+		if (qdb_may_hold_seat(scene->state, report->member) && !is_drained(scene, report->member) &&
+			is_fit(scene, report->member) && (peer->replayed == 0 || report->end_lsn <= peer->replayed + SPARING_BYTES))
+			return true;
+	}
+	return false;
 }
 
 /* A fit voter that has replayed more; NULL if there is none. */
@@ -190,6 +220,7 @@ donate(const Scene *scene, QdbAction *action)
 	action->epoch = state->epoch;
 	set_reason(action, "%s fetches missing WAL from %s, which %s",
 			   name_of(scene, taker->member), name_of(scene, donor->member),
+			   is_drained(scene, donor->member) ? "is drained" :
 			   qdb_may_hold_seat(state, donor->member) && is_fit(scene, donor->member) ?
 			   "is behind in replay" : "cannot become the primary");
 	return true;
@@ -265,8 +296,8 @@ may_still_have_more(const Scene *scene, uint64_t winner)
 }
 
 /*
- * Who failed to open its last seat, or is behind in replay, stands back: another takes its WAL, or has as
- * much.  Where nobody can, it gets its next chance.
+ * Who failed to open its last seat, is behind in replay or is drained, stands back: another takes its WAL, or has
+ * as much.  Where nobody can, it gets its next chance.
  */
 bool
 qdb_rule_seat(Scene *scene, QdbAction *action)
@@ -280,6 +311,7 @@ qdb_rule_seat(Scene *scene, QdbAction *action)
 	if (scene->grant != NULL || waits_for_wanted(scene) || waits_for_sleeper(scene) || is_heartbeat_due(scene))
 		return false;
 	scene->best_only = true;
+	scene->spares_drained = QDB_KEEPS(QDB_RULE_SPARE_DRAINED, has_undrained_choice(scene));
 	found = qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why));
 	if (greatest != NULL && (!found || (!qdb_is_forced(state, action->grant.holder) &&
 										qdb_report_compare(qdb_report_of(state, action->grant.holder), greatest) < 0)))

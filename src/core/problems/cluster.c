@@ -20,6 +20,7 @@
 #define ELECTIONS			5
 #define ARCHIVE_GAP_US		(86400 * SECOND_US)
 #define WEBHOOK_EVENTS		20
+#define DRAIN_US			(3600 * SECOND_US)
 
 static bool
 is_in_state(const QdbMemberFacts *m, const char *state)
@@ -128,6 +129,18 @@ is_recent(const QdbClusterFacts *facts, int64_t time_us, int64_t within_us)
 	return time_us > facts->unix_us - within_us && time_us < facts->unix_us + within_us;
 }
 
+static void
+judge_drain(const QdbClusterFacts *facts, const QdbMember *member, QdbProblemList *list)
+{
+	if (member->drained_us == 0)
+		return;
+	if (is_recent(facts, member->drained_us, DRAIN_US))
+		qdb_add_problem(list, QDB_PROBLEM_DRAINED, member->id, NULL, "node %s is drained", member->name);
+	else
+		qdb_add_problem(list, QDB_PROBLEM_DRAIN_FORGOTTEN, member->id, NULL,
+						"node %s has been drained for more than an hour", member->name);
+}
+
 /* An entry whose outcome was unknown to its proposer can be in the journal twice, with the same time. */
 static int
 count_events(const QdbClusterFacts *facts, const char *event, int64_t within_us, int64_t after_us)
@@ -188,7 +201,10 @@ qdb_judge_cluster(const QdbClusterFacts *facts, QdbProblemList *list)
 	}
 	has_primary = judge_writes(facts, list);
 	for (int i = 0; i < facts->nmembers; i++)
+	{
 		judge_member(&facts->members[i], has_primary, list);
+		judge_drain(facts, facts->members[i].member, list);
+	}
 	if (!facts->state->settings.auto_failover)
 		qdb_add_problem(list, QDB_PROBLEM_PAUSED, 0, NULL, "automatic failover is paused");
 	if (has_primary && facts->can_lose == 0)

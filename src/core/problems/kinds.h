@@ -33,6 +33,7 @@
 	K(WAKE_INCOMPLETE, "wake_incomplete", WARNING, "a-sleep-or-wake-is-incomplete") \
 	K(SLEEP_FAILED, "sleep_failed", WARNING, "a-sleep-or-wake-is-incomplete") \
 	K(PAUSED, "failover_paused", WARNING, "quantadbpaused") \
+	K(DRAIN_FORGOTTEN, "drained_too_long", WARNING, "a-node-is-drained") \
 	K(NO_SPARE, "no_spare_node", WARNING, "quantadbnosparenode") \
 	K(REPEATED_FENCING, "repeated_fencing", WARNING, "quantadbflapping") \
 	K(REPLICATION_LAG, "replication_lag", WARNING, "quantadbreplicationlag") \
@@ -65,6 +66,7 @@
 	K(SEQUENCE_LOW, "sequence_runs_out", WARNING, "quantadbsequencerunsout") \
 	K(SHARD_UNHEALTHY, "shard_unhealthy", WARNING, "quantadbshardunhealthy") \
 	K(RECENT_ELECTION, "recent_election", NOTICE, "quantadbfailover") \
+	K(DRAINED, "member_drained", NOTICE, "a-node-is-drained") \
 	K(FREQUENT_ELECTIONS, "frequent_elections", NOTICE, "quantadbflapping") \
 	K(INTERRUPTED, "member_interrupted", NOTICE, "a-node-was-interrupted") \
 	K(DAMAGE_FOUND, "damage_found", NOTICE, "quantadbdamagefound") \

@@ -46,6 +46,19 @@ qdb_choose_rebalance_target(const QdbReadTarget *targets, uint32_t n)
 }
 
 int
+qdb_choose_refuge(const QdbReadTarget *targets, uint32_t n)
+{
+	uint32_t	avoided = 0;
+
+	for (uint32_t i = 0; i < n; i++)
+	{
+		if (targets[i].shunned || targets[i].full)
+			avoided |= 1U << i;
+	}
+	return qdb_choose_replica(targets, n, avoided, 0);
+}
+
+int
 qdb_choose_nearby_replica(const QdbReadTarget *targets, uint32_t n, bool has_region, uint32_t start)
 {
 	uint32_t	avoided = 0;

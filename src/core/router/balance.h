@@ -35,6 +35,9 @@ typedef struct QdbReadTarget
 extern int	qdb_choose_replica(const QdbReadTarget *targets, uint32_t n, uint32_t avoided, uint32_t start);
 extern int	qdb_choose_rebalance_target(const QdbReadTarget *targets, uint32_t n);
 
+/* The same for a session that leaves a drained node, and cannot wait for a replica to settle. */
+extern int	qdb_choose_refuge(const QdbReadTarget *targets, uint32_t n);
+
 /*
  * The same for a session that can use the primary instead.  That is better than a shunned replica, and if the router
  * has a region, than a replica outside it.

@@ -98,3 +98,5 @@ COMMAND(UPGRADE_STAGED, qdb_apply_upgrade_staged, 3)
 COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)
 /* overlap.h */
 COMMAND(OPERATION, qdb_apply_operation, 4)
+/* member.id; flag: drain it, else end its drain */
+COMMAND(DRAIN, qdb_apply_drain, 5)

@@ -258,6 +258,8 @@ explain_loser(const QdbState *state, const QdbMember *member, const QdbReport *w
 				 (unsigned) (report->end_lsn >> 32), (unsigned) report->end_lsn,
 				 qdb_is_forced(state, won->member) ? "the promotion of another node was forced" :
 				 "could not become primary, and the additional WAL had not reached a quorum");
+	else if (member->drained_us != 0 && winner != NULL && winner->drained_us == 0)
+		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL, but is drained");
 	else if (won->member == state->move.target)
 		snprintf(text, QDB_REASON_SIZE, "the node has as much WAL, but another node was the switchover target");
 	else if (winner != NULL && member->priority < winner->priority)

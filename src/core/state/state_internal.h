@@ -105,6 +105,9 @@ extern QdbResult qdb_apply_caller_forget(QdbState *state, const QdbCommand *comm
 /* cluster_config.c */
 extern QdbResult qdb_apply_config(QdbState *state, const QdbCommand *command);
 
+/* drained.c */
+extern QdbResult qdb_apply_drain(QdbState *state, const QdbCommand *command);
+
 /* overlap.c */
 extern QdbResult qdb_apply_operation(QdbState *state, const QdbCommand *command);
 

@@ -160,6 +160,7 @@ qdb_result_text(QdbResult result)
 		[QDB_RECLONING] = "a reclone is in progress",
 		[QDB_ADOPTING] = "an adoption is in progress",
 		[QDB_DISSOLVING] = "a dissolution is in progress",
+		[QDB_DRAINED] = "the node is drained",
 		[QDB_MALFORMED] = "malformed command",
 		[QDB_OLD_MEMBERS] = "a member runs an older version of quantadb that does not support this "
 		"operation, or has not reported its version yet",

@@ -60,6 +60,7 @@ add_joiner(QdbState *state, const QdbCommand *command)
 	memset(added->region, 0, sizeof(added->region));
 	added->swap_part = QDB_SWAP_NO_PART;
 	added->stays_replica = false;
+	added->drained_us = 0;
 	added->witness = token->role == QDB_ROLE_WITNESS || added->router;
 	state->previous_roles[state->nmembers] = QDB_ROLE_REPLICA;
 	state->nmembers++;
@@ -267,6 +268,7 @@ remove_member(QdbState *state, uint64_t id)
 		state->has_removed = true;
 		state->removed = member;
 		state->removed.swap_part = QDB_SWAP_NO_PART;
+		state->removed.drained_us = 0;
 	}
 	memmove(&state->members[i], &state->members[i + 1], after * sizeof(QdbMember));
 	memmove(&state->previous_roles[i], &state->previous_roles[i + 1], after);

@@ -84,6 +84,8 @@ qdb_apply_move(QdbState *state, const QdbCommand *command)
 		return result;
 	if (grant != NULL && grant->holder == target->id && grant->opened && !state->seat_released)
 		return QDB_UNCHANGED;
+	if (target->drained_us != 0)
+		return QDB_DRAINED;
 	if (!command->flag && (result = check_planned(state, command)) != QDB_OK)
 		return result;
 

@@ -53,6 +53,7 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 	memset(&state->members[1], 0, sizeof(state->members) - sizeof(state->members[0]));
 	state->members[0].role = QDB_ROLE_VOTER;
 	state->members[0].alone = false;
+	state->members[0].drained_us = 0;
 	memcpy(state->members[0].key_hash, recovery->key_hash, QDB_KEY_HASH_SIZE);
 	memset(state->members[0].previous_key_hash, 0, QDB_KEY_HASH_SIZE);
 	state->nmembers = 1;

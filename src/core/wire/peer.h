@@ -13,6 +13,7 @@
 #ifndef QDB_CORE_PEER_H
 #define QDB_CORE_PEER_H
 
+#include "core/drain/progress.h"
 #include "core/wire/frame.h"
 #include "core/wal/mark.h"
 #include "core/wal/pace.h"
@@ -118,6 +119,7 @@ typedef struct QdbHeartbeat
 	uint64_t	unix_us;		/* the sender's time of day */
 	QdbPace		pace;			/* of a standby */
 	uint8_t		fitness;		/* QDB_FITNESS_... */
+	QdbDrainProgress drain;
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

@@ -30,4 +30,7 @@ extern void qdb_carry_tick(void);
 extern void qdb_end_revoked_sessions(const QdbState *state);
 extern int	qdb_count_unmovable_sessions(void);
 
+/* Those on this server, except for any that waits for its own switchover or drain. */
+extern int	qdb_count_routed_sessions(void);
+
 #endif							/* QDB_ROUTER_BACKEND_ROUTED_H */

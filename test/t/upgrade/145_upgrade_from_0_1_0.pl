@@ -124,7 +124,9 @@ sub verify_among_older
 	$c->sql(1, q{CREATE FUNCTION verify(bool, int, interval) RETURNS json AS 'quantadb', 'qdb_sql_verify' LANGUAGE C});
 	like($c->sql(1, q{SELECT verify(false, 0, '1 min')}), qr/^\{"result":"incomplete".*"n3"[^}]*release that cannot/,
 		'a member of the old release is reported as not compared');
-	return $c->sql(1, 'DROP FUNCTION verify');
+	$c->sql(1, q{CREATE FUNCTION drain(text, int) RETURNS text AS 'quantadb', 'qdb_sql_drain' LANGUAGE C});
+	like(($c->sql_try(1, q{SELECT drain('n2', 0)}))[2], qr/older version of quantadb/, 'and prevents a drain');
+	return $c->sql(1, 'DROP FUNCTION verify, drain');
 }
 
 # Only node 1 is upgraded.

@@ -447,6 +447,20 @@ qdb_count_unmovable_sessions(void)
 	return count;
 }
 
+int
+qdb_count_routed_sessions(void)
+{
+	int			count = 0;
+
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		pid_t		pid = sessions->entries[i].pid;
+
+		count += pid != 0 && !qdb_awaits_promotion(pid);
+	}
+	return count;
+}
+
 /* ---- SQL functions ---- */
 
 Datum

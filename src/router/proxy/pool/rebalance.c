@@ -140,6 +140,31 @@ try_other_replica(QdbSession *session, const QdbParting *parting)
 	qdb_drive_rebalance(session);
 }
 
+/* Unlike rebalancing, this has no pause and cannot be turned off, and the primary will do as a target. */
+static void
+leave_drained_nodes(void)
+{
+	const QdbState *state = &qdb_router_state.state;
+	const QdbGrant *grant = state->seat_released ? NULL : qdb_current_grant(state);
+
+	for (uint32 i = 0; grant != NULL && i < state->nmembers && qdb_class_counts[QDB_CLASS_REBALANCING] == 0; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		QdbServer  *from = member->drained_us != 0 && member->id != grant->holder ? qdb_server_of(member->id) : NULL;
+		QdbReadTarget targets[QDB_MAX_MEMBERS];
+		QdbSession *session;
+		int			to;
+
+		if (from == NULL || dlist_is_empty(&from->idle_readers))
+			continue;
+		describe_members(targets);
+		to = qdb_choose_refuge(targets, state->nmembers);
+		session = dlist_head_element(QdbSession, filing.idle_reader, &from->idle_readers);
+		session->departure.target = to >= 0 ? state->members[to].id : grant->holder;
+		qdb_begin_parting(session, QDB_PURPOSE_REBALANCE, try_other_replica);
+	}
+}
+
 /* Called after each batch of events, so that it also finds a busy session between two requests. */
 void
 qdb_rebalance_sessions(void)
@@ -151,6 +176,7 @@ qdb_rebalance_sessions(void)
 	QdbServer  *from = NULL;
 	QdbSession *session;
 
+	leave_drained_nodes();
 	if (qdb_router_now_us >= next_plan_us)
 	{
 		next_plan_us = qdb_router_now_us + INTERVAL_US;

@@ -101,6 +101,24 @@ relay_replica(QdbSession *session)
 	}
 }
 
+/* An idle session would otherwise keep its backend on a drained node until its next read. */
+static void
+leave_drained_replica(QdbSession *session)
+{
+	QdbLink    *link = qdb_is_away(session) ? &session->link : &session->split->spare;
+	const QdbMember *member = qdb_member_by_id(&qdb_router_state.state, link->member);
+
+	if (link->stage != QDB_LINK_UP || member == NULL || member->drained_us == 0)
+		return;
+	if (!qdb_is_away(session))
+		qdb_close_replica(session);
+	else if (session->state.status == 'I' && !session->request.open)
+	{
+		qdb_quit_backend(&link->socket);
+		qdb_close_link(session);
+	}
+}
+
 /* Afterward, a session that is away has a link to a replica.  Unless it is busy there, it also has its spare. */
 void
 qdb_drive_split(QdbSession *session)
@@ -110,6 +128,7 @@ qdb_drive_split(QdbSession *session)
 
 	relay_replica(session);
 	qdb_watch_spare(session);
+	leave_drained_replica(session);
 	if (!qdb_is_away(session))
 		return;
 	if (link->stage != QDB_LINK_NONE && link->stage != QDB_LINK_UP &&

@@ -1,0 +1,178 @@
+/*-------------------------------------------------------------------------
+ *
+ * drained.c
+ *		Apply and judge drains, and plan the switchovers of a drained primary.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "core/drain/drained.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "core/state/state_internal.h"
+
+#define FIRST_DELAY_US		INT64_C(5000000)
+#define MAX_DOUBLINGS		6
+
+/* The journal is searched for this text. */
+#define HANDOVER_REASON		"the primary is drained"
+
+static bool
+is_candidate(const QdbMember *member)
+{
+	return qdb_is_data_voter(member) && member->priority > 0 && member->drained_us == 0;
+}
+
+static QdbResult
+check_drain(const QdbState *state, const QdbMember *member)
+{
+	uint32_t	candidates = 0;
+
+	if (member->witness && !member->router)
+		return QDB_BAD_VALUE;
+	if (state->move.target == member->id)
+		return QDB_MOVE_OPEN;
+	for (uint32_t i = 0; i < state->nmembers; i++)
+		candidates += is_candidate(&state->members[i]);
+	return is_candidate(member) && candidates == 1 ? QDB_LAST_VOTER : QDB_OK;
+}
+
+QdbResult
+qdb_apply_drain(QdbState *state, const QdbCommand *command)
+{
+	int			i = qdb_member_index(state, command->member.id);
+	QdbMember  *member;
+	QdbResult	result;
+
+	if (i < 0)
+		return QDB_NO_MEMBER;
+	member = &state->members[i];
+	if (command->flag == (member->drained_us != 0))
+		return QDB_UNCHANGED;
+	if (command->flag && (result = check_drain(state, member)) != QDB_OK)
+		return result;
+	member->drained_us = !command->flag ? 0 : command->time_us > 0 ? command->time_us : 1;
+	if (command->flag)
+		qdb_add_journal(state, command, "drain", member->name, "drained for maintenance");
+	else
+		qdb_add_journal(state, command, "undrain", member->name, "back in service");
+	return QDB_OK;
+}
+
+/* The target of the last attempt comes last, because it may have a fault that only the switchover finds. */
+static const QdbMember *
+choose_successor(const QdbState *state, const QdbLeaderView *view, uint64_t primary, const char *tried, char *why)
+{
+	const QdbMember *best = NULL;
+	char		refusal[QDB_REASON_SIZE];
+	char		hint[QDB_REASON_SIZE];
+
+	snprintf(why, QDB_REASON_SIZE, "no other node can become the primary");
+	for (uint32_t i = 0; i < state->nmembers; i++)
+	{
+		const QdbMember *member = &state->members[i];
+		const QdbPeerView *peer = qdb_peer_in(view, member->id);
+
+		if (member->id == primary || !is_candidate(member))
+			continue;
+		if (qdb_judge_move(state, view, member->id, false, refusal, hint) != QDB_OK)
+			snprintf(why, QDB_REASON_SIZE, "%s", refusal);
+		else if (peer == NULL || !peer->streaming)
+			snprintf(why, QDB_REASON_SIZE, "node \"%s\" is not streaming", member->name);
+		else if (best == NULL || strcmp(best->name, tried) == 0 ||
+				 (member->priority > best->priority && strcmp(member->name, tried) != 0))
+			best = member;
+	}
+	return best;
+}
+
+static QdbResult
+refuse(QdbResult result, char *hint, const char *text)
+{
+	snprintf(hint, QDB_REASON_SIZE, "%s", text);
+	return result;
+}
+
+QdbResult
+qdb_judge_drain(const QdbState *state, const QdbLeaderView *view, const QdbMember *member, char *why, char *hint)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+	QdbResult	result = check_drain(state, member);
+	char		obstacle[QDB_REASON_SIZE];
+
+	if (member->drained_us != 0)
+		return QDB_OK;
+	if (result == QDB_BAD_VALUE)
+	{
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is a witness, which has no sessions and is never the primary", member->name);
+		return refuse(result, hint, "You can stop a witness without draining it.");
+	}
+	if (result == QDB_MOVE_OPEN)
+	{
+		snprintf(why, QDB_REASON_SIZE, "a switchover to node \"%s\" is in progress", member->name);
+		return refuse(result, hint, "Try again in a few seconds.");
+	}
+	if (result != QDB_OK)
+	{
+		snprintf(why, QDB_REASON_SIZE, "node \"%s\" is the only candidate for primary that is not drained", member->name);
+		return refuse(result, hint, "First undrain another voter, or add one that has data and a quantadb.priority above 0.");
+	}
+	if (grant == NULL || grant->holder != member->id || state->seat_released ||
+		choose_successor(state, view, member->id, "", obstacle) != NULL)
+		return QDB_OK;
+	snprintf(why, QDB_REASON_SIZE, "node \"%s\" is the primary, and cannot switch over: %.140s", member->name, obstacle);
+	return refuse(QDB_HOLDS_SEAT, hint, "The view quantadb_problems shows what is wrong with the other nodes.");
+}
+
+/* The journal has the count, because a switchover that fails late restarts this node and can elect it again. */
+static uint32_t
+count_attempts(const QdbState *state, const QdbMember *self, const QdbJournalEntry **last)
+{
+	uint32_t	n = 0;
+
+	for (uint32_t age = 0; age < state->njournal; age++)
+	{
+		const QdbJournalEntry *entry = &state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL];
+
+		if (strcmp(entry->event, "drain") == 0 && strcmp(entry->node, self->name) == 0)
+			break;
+		if (strcmp(entry->event, "switchover") == 0 && strcmp(entry->reason, HANDOVER_REASON) == 0 && n++ == 0)
+			*last = entry;
+	}
+	return n;
+}
+
+/* Each attempt can pause writes, so the delay doubles.  A time in the future is that of a wrong clock. */
+static bool
+is_too_early(const QdbJournalEntry *last, uint32_t attempts, int64_t unix_us)
+{
+	int64_t		delay_us = FIRST_DELAY_US << (attempts <= MAX_DOUBLINGS ? attempts - 1 : MAX_DOUBLINGS);
+
+	return last->time_us <= unix_us && last->time_us > unix_us - delay_us;
+}
+
+bool
+qdb_plan_handover(const QdbState *state, const QdbLeaderView *view, QdbCommand *move, char *why)
+{
+	const QdbJournalEntry *last = NULL;
+	uint32_t	attempts = count_attempts(state, qdb_member_by_id(state, view->self), &last);
+	const QdbMember *target = choose_successor(state, view, view->self, last != NULL ? last->node : "", why);
+	QdbResult	operation = state->swap.active ? QDB_SWAPPING : state->operations.restart.active ? QDB_RESTARTING :
+		state->upgrade.phase != QDB_UPGRADE_IDLE ? QDB_UPGRADING : QDB_OK;
+
+	if (state->move.target != 0)
+		snprintf(why, QDB_REASON_SIZE, "a switchover is in progress");
+	else if (operation != QDB_OK)
+		snprintf(why, QDB_REASON_SIZE, "%s", qdb_result_text(operation));
+	else if (target != NULL && last != NULL && is_too_early(last, attempts, view->unix_us))
+		snprintf(why, QDB_REASON_SIZE, "the switchover will be tried again, see quantadb_journal");
+	else if (target != NULL)
+	{
+		*move = (QdbCommand) {.type = QDB_CMD_MOVE,.epoch = state->epoch,.text = HANDOVER_REASON};
+		move->member.id = target->id;
+		snprintf(why, QDB_REASON_SIZE, "a switchover is in progress");
+		return true;
+	}
+	return false;
+}

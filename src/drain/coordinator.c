@@ -1,0 +1,183 @@
+/*-------------------------------------------------------------------------
+ *
+ * coordinator.c
+ *		Answer requests for drains, and carry out this node's own.
+ *
+ * The request only sets the mark and watches.  The drained node gives up the primary role by itself, also if it is
+ * elected later, and the routers move their sessions.  So a drain continues when its caller has gone.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "drain/drain.h"
+
+#include "cluster/election/election.h"
+#include "cluster/membership/membership.h"
+#include "cluster/part.h"
+#include "core/drain/drained.h"
+#include "core/state/input.h"
+#include "router/backend/routed.h"
+
+#define LOOK_US			(50 * 1000)
+#define PROPOSE_US		(1000 * 1000)
+
+/* A request whose command is committed.  The index is its slot in the mailbox. */
+typedef struct Waiter
+{
+	uint64		member;			/* 0 if unused */
+	int64		deadline_us;
+} Waiter;
+
+static Waiter waiters[QDB_MAX_REQUESTS];
+
+const char *
+qdb_drain_remaining(const QdbStatus *status, const QdbNodeStatus *node)
+{
+	QdbDrainProgress progress = qdb_peer_status(node->member->id).drain;
+
+	if (node->self)
+	{
+		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+		progress = qdb_shared->drain;
+		LWLockRelease(qdb_shared->state_lock);
+	}
+	if (status->primary == NULL)
+		return "the cluster has no primary";
+	if (node->connected && progress.drained && progress.remaining[0] != '\0')
+		return pstrdup(progress.remaining);
+	if (node->primary)
+		return "it is the primary";
+	return node->connected && !progress.drained ? "it has not confirmed the drain yet" : "";
+}
+
+/* ---- this node's drain ---- */
+
+static void
+hand_over(char *why)
+{
+	static int64 next_proposal_us = 0;
+	QdbLeaderView view;
+	QdbCommand	move;
+
+	qdb_build_view(&view);
+	if (!qdb_plan_handover(qdb_co.state, &view, &move, why) || !qdb_may_write() || qdb_co.now_us < next_proposal_us)
+		return;
+	next_proposal_us = qdb_co.now_us + PROPOSE_US;
+	(void) qdb_propose(&move, NULL, 0, 0);
+}
+
+static void
+pursue_own_drain(void)
+{
+	const QdbMember *self = qdb_self_member();
+	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
+	QdbDrainProgress progress = {.drained = self != NULL && self->drained_us != 0};
+	int			sessions = progress.drained ? qdb_count_routed_sessions() : 0;
+	char		why[QDB_REASON_SIZE];
+
+	if (progress.drained && grant != NULL && qdb_grant_is_ours(grant))
+	{
+		hand_over(why);
+		snprintf(progress.remaining, sizeof(progress.remaining), "it is the primary: %.230s", why);
+	}
+	else if (sessions > 0)
+		snprintf(progress.remaining, sizeof(progress.remaining), "it has %d routed session%s", sessions, sessions > 1 ? "s" : "");
+	qdb_co.drain = progress;
+}
+
+/* ---- requests ---- */
+
+static void
+look_at(int slot)
+{
+	const QdbStatus *status = qdb_collect_status();
+	const char *remaining = NULL;
+
+	for (int i = 0; i < status->nnodes; i++)
+	{
+		if (status->nodes[i].member->id == waiters[slot].member && status->nodes[i].member->drained_us != 0)
+			remaining = qdb_drain_remaining(status, &status->nodes[i]);
+	}
+	if (remaining == NULL)
+		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "the node was undrained or removed meanwhile", NULL);
+	else if (remaining[0] == '\0' || qdb_co.now_us >= waiters[slot].deadline_us ||
+			 qdb_shared->requests[slot].state == QDB_REQUEST_ABANDONED)
+		qdb_answer_request(slot, 0, remaining);
+	else
+		return;
+	waiters[slot].member = 0;
+}
+
+/* "member" is 0 if there is nothing to wait for. */
+static void
+command_done(uint64 slot, uint64 member, bool known, QdbResult result)
+{
+	if (member != 0 && known && (result == QDB_OK || result == QDB_UNCHANGED))
+		waiters[slot].member = member;
+	else if (known && result == QDB_LAST_VOTER)
+		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+						   "the node has become the only candidate for primary that is not drained", NULL);
+	else
+		qdb_answer_proposal_request((int) slot, known, result);
+}
+
+static void
+start_request(int slot, const QdbRequest *request)
+{
+	const QdbMember *member = qdb_member_typed(qdb_co.state, request->args.drain.node);
+	QdbCommand	command = {.type = QDB_CMD_DRAIN,.flag = !request->args.drain.undo};
+	char		why[QDB_REASON_SIZE];
+	char		hint[QDB_REASON_SIZE];
+	QdbLeaderView view;
+
+	qdb_build_view(&view);
+	if (!qdb_majority_is_reachable())
+		qdb_refuse_request(slot, ERRCODE_CANNOT_CONNECT_NOW, "a majority of voters is not reachable from this node; nothing was changed",
+						   "Restart or reconnect the missing voters.");
+	else if (member == NULL)
+		qdb_refuse_request(slot, ERRCODE_UNDEFINED_OBJECT, psprintf("node \"%s\" does not exist", request->args.drain.node),
+						   "The members are listed in the view quantadb_nodes.");
+	else if (!command.flag && qdb_co.state->level < QDB_DRAIN_LEVEL)
+		qdb_answer_request(slot, 0, "");	/* the command would raise the level for nothing */
+	else if (command.flag && qdb_judge_drain(qdb_co.state, &view, member, why, hint) != QDB_OK)
+		qdb_refuse_request(slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, why, hint);
+	else
+	{
+		command.member.id = member->id;
+		waiters[slot].deadline_us = qdb_co.now_us + request->args.drain.wait_ms * INT64CONST(1000);
+		if (!qdb_propose(&command, command_done, slot, command.flag ? member->id : 0))
+			qdb_refuse_request(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
+	}
+}
+
+static void
+end_requests(void)
+{
+	for (int slot = 0; slot < QDB_MAX_REQUESTS; slot++)
+	{
+		if (waiters[slot].member != 0)
+			qdb_answer_request(slot, 0, "unknown, because this node has left the cluster");
+		waiters[slot].member = 0;
+	}
+}
+
+static void
+tick(void)
+{
+	static int64 next_us = 0;
+
+	if (qdb_co.now_us < next_us)
+		return;
+	next_us = qdb_co.now_us + LOOK_US;
+	pursue_own_drain();
+	for (int slot = 0; slot < QDB_MAX_REQUESTS; slot++)
+	{
+		if (waiters[slot].member != 0)
+			look_at(slot);
+	}
+}
+
+const QdbCoordinatorPart qdb_drain_part = {
+	.tick = tick,
+	.end_requests = end_requests,
+	.requests = {[QDB_REQ_DRAIN] = start_request},
+};
