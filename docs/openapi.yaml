@@ -265,6 +265,14 @@ paths:
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [region], properties: {region: {type: string}}}}}}
       responses: *control
+  /cluster/drain:
+    post:
+      summary: Same as quantadb_drain(node); the response has "finished", and otherwise says what is "remaining"
+      security: [{token: []}]
+      requestBody: &node {required: true, content: {application/json: {schema: {type: object, required: [node], properties: {node: {type: string}}}}}}
+      responses: *control
+  /cluster/undrain:
+    post: {summary: Same as quantadb_undrain(node), security: [{token: []}], requestBody: *node, responses: *control}
   /cluster/pause:
     post: {summary: Same as quantadb_pause(), security: [{token: []}], responses: *control}
   /router/released:
@@ -317,7 +325,7 @@ components:
       properties: {error: {type: string}, detail: {type: string, nullable: true}, hint: {type: string, nullable: true}}
     Done:
       type: object
-      properties: {ok: {type: boolean}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote and promote_region only}, finished: {type: boolean, description: promote_region only; false if votes are still moving}, token: {type: string, description: join only}, next: {type: string, description: join only}}
+      properties: {ok: {type: boolean}, remaining: {type: string, nullable: true, description: of a drain}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote and promote_region only}, finished: {type: boolean, description: promote_region only; false if votes are still moving}, token: {type: string, description: join only}, next: {type: string, description: join only}}
     Node:
       type: object
       properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null if PostgreSQL does not listen on the member's host}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings that differ from the primary's}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: WAL that the responding node retains for this member}, upstream: {type: string, nullable: true, description: node from which this member is streaming}, region: {type: string, nullable: true}}
@@ -334,7 +342,7 @@ components:
       properties: {node: {type: string, nullable: true}, name: {type: string}, severity: {type: string, enum: [critical, warning, notice]}, cause: {type: string}, runbook: {type: string}}
     Status:
       type: object
-      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, failover_estimate: {type: object, description: "the columns of quantadb_failover_estimate()"}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
+      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, drains: {type: array, items: {type: object, properties: {node: {type: string}, since: {type: string}, remaining: {type: string, nullable: true}}}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, failover_estimate: {type: object, description: "the columns of quantadb_failover_estimate()"}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}
