@@ -110,6 +110,7 @@ subtest 'nodes that are not meant to become the primary' => sub {
 	status_becomes(3, 1, qr/not a voter(?!.*^node n3:)/ms, 'nor is the role of a replica');
 	$c->sql(1, q{SELECT quantadb_set_role('n3', 'voter')});
 	$c->wait_complete;
+	$c->sql_becomes(1, q{SELECT eligible FROM quantadb_nodes WHERE name = 'n3'}, 't', 'its priority is back');
 	status_becomes(1, 0, qr/healthy/, 'n3 votes again');
 };
 
