@@ -81,8 +81,10 @@ typedef struct QdbFeature
 	F(backlog) \
 	F(backup) \
 	F(bootstrap) \
+	F(callback) \
 	F(compare) \
 	F(config) \
+	F(drain) \
 	F(link) \
 	F(multimaster) \
 	F(region) \
