@@ -58,14 +58,10 @@ moves('a stopped server', 5, sub { $c->stop(@_) }, sub { $c->start(@_) });
 
 # keepalived exits a second after it has given the address up.
 moves('a stopped keepalived', 2, sub { $address->stop(@_) }, sub { $address->start(@_) });
-SKIP:
-{
-	skip('this server cannot drain a node', 2) unless $c->sql($c->await_primary, "SELECT to_regproc('quantadb_drain')");
-	my $call = sub { my ($i, $sql) = @_; $c->sql(($c->all_but($i))[0], $sql) };
-	moves('a drained member', 8,
-		sub { $call->(@_, "SELECT quantadb_drain('n$_[0]', 0)") },
-		sub { $call->(@_, "SELECT quantadb_undrain('n$_[0]')") });
-}
+my $call = sub { my ($i, $sql) = @_; $c->sql(($c->all_but($i))[0], $sql) };
+moves('a drained member', 8,
+	sub { $call->(@_, "SELECT quantadb_drain('n$_[0]', 0)") },
+	sub { $call->(@_, "SELECT quantadb_undrain('n$_[0]')") });
 
 # The other machines hear no heartbeat, so there are two holders until this one gives up.
 moves('a member that is cut off', 9, sub { $net->isolate(@_) }, sub { $net->heal });
