@@ -132,26 +132,33 @@ sub form { my (%fields) = @_; return map { ('--form-string', "$_=$fields{$_}") }
 
 # ---- the steps ----
 
-sub visit
+# Calls $use while the application's server runs.
+sub serve
 {
-	my ($self, $name, $before) = @_;
+	my ($self, $use) = @_;
 	my $server = $self->start('server.log', $self->{server}->());
 	my $listens = sub { IO::Socket::INET->new("127.0.0.1:$self->{port}") };
-	unlink "$self->{dir}/cookies";
 	my $succeeded = eval {
 		$self->{c}->wait_for(sub { $server->reap_nb; !$server->pumpable || $listens->() },
 			600, 'the application listens');
-		$before->() if $before;
-		$self->{visit}->($name);
+		$use->();
 		1;
 	};
 	my $error = $@;
 	$server->kill_kill(grace => 120);
 	die $error, substr(QuantaCluster::slurp("$self->{dir}/server.log"), -4000) if !$succeeded;
+	return;
+}
+
+sub use_as { my ($self, $name) = @_; unlink "$self->{dir}/cookies"; return $self->{visit}->($name) }
+
+sub visit
+{
+	my ($self, $name) = @_;
+	$self->serve(sub { $self->use_as($name) });
 	push @{ $self->{visitors} }, $name;
-	my $stored = $self->{p} ? $self->{p}->sql($self->{home}, $self->traces($name)) :
-	  $self->{c}->sql($self->{c}->await_primary, $self->traces($name));
-	return is($stored, $self->{stored}, "the visit \"$name\" works in $self->{home}");
+	return is($self->{p}->sql($self->{home}, $self->traces($name)), $self->{stored},
+		"the visit \"$name\" works in $self->{home}");
 }
 
 sub traces { my ($self, $name) = @_; return "SET search_path = $self->{schema}; " . $self->{traces} =~ s/NAME/$name/gr }
@@ -235,19 +242,36 @@ sub compare
 	return;
 }
 
-# The share excludes the installation, which reads little but the catalogs.
+# Calls $use, and returns the numbers of its read-only transactions on the replica and on the primary.
+sub count_reads
+{
+	my ($self, $use) = @_;
+	my $before = QuantaAuto->counts($self->{c}, 4);
+	$use->();
+	my $after = QuantaAuto->counts($self->{c}, 4);
+	my ($near, $far, $locks, $writes) = map { $after->{$_} - $before->{$_} } qw(replica_read primary_read lock write);
+	note("transactions: $near read on the replica, $far on the primary, $locks took or released a lock, $writes wrote");
+	return ($near, $far);
+}
+
+# The server keeps its connections, and the second visit begins while there is no primary.  The share excludes the
+# installation and the server's start, which read little but the catalogs.
 sub check_standby_region
 {
 	my ($self) = @_;
 	my $c = $self->{c};
-	my $before = QuantaAuto->counts($c, 4);
-	$self->visit('plain');
-	my $after = QuantaAuto->counts($c, 4);
-	my ($near, $far, $locks) = map { $after->{$_} - $before->{$_} } qw(replica_read primary_read lock);
-	diag(sprintf('%d of %d read-only transactions ran on the replica', $near, $near + $far));
-	diag("$locks more only took or released an advisory lock");
-	cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
-	return $self->visit('moved', sub { $c->kill_all($c->await_primary); $c->await_primary });
+	$self->serve(
+		sub {
+			my ($near, $far) = $self->count_reads(sub { $self->use_as('plain') });
+			cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
+			$c->kill_all($c->await_primary);
+			$self->use_as('moved');
+			$c->becomes(sub { ($self->count_reads(sub { $self->request('/') }))[0] }, qr/^[1-9]/,
+				'the replica answers again after the failover');
+		});
+	is($c->sql($c->await_primary, $self->traces($_)), $self->{stored}, "the new primary has the rows of \"$_\"")
+	  for qw(plain moved);
+	return;
 }
 
 sub check
