@@ -41,6 +41,7 @@ only_reads_are_offered(void)
 	CHECK(offers("/* c */ SELECT 1", idle) && offers("(TABLE t)", idle) && offers("begin", idle));
 	CHECK(!offers("UPDATE t SET x = 1", idle) && !offers("SET a.b = 1", in_block));
 	CHECK(!offers(";", idle) && offers(";", in_block) && offers("COMMIT", in_block));
+	CHECK(!query("COMMIT;").looks && query("COMMIT; TABLE t").looks && query("TABLE t").looks);
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I'}));
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I',.has_primary = true,.is_tied = true}));
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'T',.has_primary = true}));
@@ -162,10 +163,10 @@ what_one_session_has_read_binds_all(void)
 
 	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 50});
 	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 70},.confirmed = true});
-	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 50);
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 70);
 	qdb_note_shown(&floor, &(QdbReading) {.position = {2, 60}});
 	qdb_note_shown(&floor, &(QdbReading) {.position = {1, 90}});
-	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 60);
+	CHECK(floor.shown.lsn == 70 && floor.position.lsn == 70);
 	qdb_raise_read_floor(&floor, 2, (QdbCommitEnd) {2, 80});
 	CHECK(floor.shown.lsn == 70);
 	qdb_raise_read_floor(&floor, 3, (QdbCommitEnd) {3, 55});

@@ -205,10 +205,8 @@ end_request(char status)
 	if (idle && qdb_phase == QDB_PHASE_SERVING)
 		qdb_report_parting();
 	qdb_tell_distributed(after_request, status);
-	if (qdb_is_reader)
-		qdb_report_reading(status);
-	else if (qdb_session_splits)
-		qdb_report_position();
+	if (qdb_session_splits)
+		qdb_report_split(status);
 	qdb_report_session_state(idle);
 	qdb_report_client_check();
 	qdb_report_transcript(status);
@@ -413,6 +411,10 @@ put_message(char type, const char *body, size_t length)
 	}
 	if (qdb_phase == QDB_PHASE_LEFT)
 		return 0;
+
+	/* The client may look for the notifier's commit on another connection. */
+	if (type == QDB_MSG_NOTIFICATION && qdb_session_splits && qdb_phase == QDB_PHASE_SERVING)
+		qdb_report_split('I');
 
 	/* A carried listener can get notifications at any point of its move. */
 	if (type == QDB_MSG_NOTIFICATION && qdb_phase >= QDB_PHASE_RESTORING)

@@ -11,13 +11,18 @@
  */
 #include "router/backend/split/split.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
+#include "access/twophase.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_subscription.h"
+#include "miscadmin.h"
 #include "server/settings.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
@@ -88,6 +93,13 @@ leave_stalled_read(void)
 	qdb_give_up_reading();
 }
 
+/* On the primary, the read gets its place in the lock's queue, and pg_locks shows what it waits for. */
+static void
+leave_lock_wait(void)
+{
+	decline("a wait for a lock in", debug_query_string);
+}
+
 /* SAVEPOINT is declined earlier, so this is the beginning of a block with an exception handler. */
 static void
 on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
@@ -107,6 +119,7 @@ qdb_become_reader(void)
 {
 	qdb_is_reader = true;
 	qdb_read_elsewhere = leave_stalled_read;
+	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	RegisterXactCallback(on_transaction, NULL);
 }
@@ -129,6 +142,26 @@ is_replicated(char kind)
 		kind == RELKIND_MATVIEW;
 }
 
+/* An apply worker commits a prepared transaction without passing a hook, so commits.c cannot announce that. */
+static bool
+has_two_phase_subscription(void)
+{
+	Relation	catalog = table_open(SubscriptionRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	HeapTuple	tuple;
+	bool		found = false;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_subscription form = (Form_pg_subscription) GETSTRUCT(tuple);
+
+		found |= form->subdbid == MyDatabaseId && form->subtwophasestate != LOGICALREP_TWOPHASE_STATE_DISABLED;
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
 /* Called before the executor starts, at any depth. */
 void
 qdb_check_reader_query(const PlannedStmt *plan)
@@ -139,6 +172,8 @@ qdb_check_reader_query(const PlannedStmt *plan)
 		decline("a write or row lock in", debug_query_string);
 	if (qdb_ask_distributed(is_in_database))
 		decline("the extension", "citus");
+	if (max_prepared_xacts > 0 && has_two_phase_subscription())
+		decline("a subscription with the option", "two_phase");
 	foreach(cell, plan->rtable)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
@@ -280,10 +315,11 @@ describe_block(QdbReading *reading)
 
 /*
  * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload can
- * replace the level "session" of the configuration with "eventual".
+ * replace the level "session" of the configuration with "eventual".  The router cannot order a read on a timeline
+ * that it does not know yet.
  */
 void
-qdb_report_reading(char status)
+qdb_report_reading(char status, TimeLineID timeline)
 {
 	QdbNote		note = {.kind = QDB_NOTE_READING};
 	QdbReading *reading = &note.reading;
@@ -297,6 +333,6 @@ qdb_report_reading(char status)
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
 	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
 	reading->start = GetCurrentTransactionStartTimestamp();
-	if (status != 'T' || describe_block(reading))
+	if (reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))
 		qdb_put_note(NULL, &note);
 }
