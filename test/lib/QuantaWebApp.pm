@@ -13,7 +13,8 @@
 #	migrate	is given the number of the round, 1 or 2, and changes the schema
 #	writes	INSERT statements for the other region, by "table.column"; that column gets the value MARK
 #
-# With $in_standby_region, check() instead runs the application in a standby region, with the route auto.
+# With $in_standby_region, check() instead runs the application in a standby region, with the route auto.  An optional
+# step "reconfigure" then precedes a further visit, whose share of reads on the replica is only reported.
 package QuantaWebApp;
 
 use strict;
@@ -254,7 +255,7 @@ sub count_reads
 	return ($near, $far);
 }
 
-# The server keeps its connections, and the second visit begins while there is no primary.  The share excludes the
+# The server keeps its connections, and the last visit begins while there is no primary.  The share excludes the
 # installation and the server's start, which read little but the catalogs.
 sub check_standby_region
 {
@@ -264,6 +265,7 @@ sub check_standby_region
 		sub {
 			my ($near, $far) = $self->count_reads(sub { $self->use_as('plain') });
 			cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
+			$self->count_reads(sub { $self->{reconfigure}->(); $self->use_as('other') }) if $self->{reconfigure};
 			$c->kill_all($c->await_primary);
 			$self->use_as('moved');
 			$c->becomes(sub { ($self->count_reads(sub { $self->request('/') }))[0] }, qr/^[1-9]/,

@@ -21,6 +21,9 @@ sub php
 sub maintain { my ($script, @arguments) = @_; return $app->run(php("$wiki/maintenance/$script.php", @arguments)) }
 sub configure { my ($text) = @_; return QuantaCluster::append_file("$app->{dir}/LocalSettings.php", $text) }
 
+# By default, the database has only the sessions and the caches of pages and messages.
+sub cache_in_database { return $app->file('cache_in_database', '') }
+
 sub install
 {
 	maintain(qw(install --dbtype postgres --dbserver 127.0.0.1 --dbname postgres --dbuser app --dbpass unused),
@@ -31,12 +34,13 @@ $wgDBport = getenv('WIKI_DATABASE_PORT');
 $wgEnableUploads = true;
 $wgUploadDirectory = __DIR__ . '/images';
 $wgCacheDirectory = __DIR__ . '/cache';
-$wgMainCacheType = CACHE_DB;
+if (file_exists(__DIR__ . '/cache_in_database')) $wgMainCacheType = CACHE_DB;
 $wgEnableEmail = $wgPingback = false;
 $wgShowExceptionDetails = true;
 $wgDebugLogGroups['exception'] = $wgDBerrorLog = __DIR__ . '/errors.log';
 END
 	$app->file('errors.log', '');
+	cache_in_database() if !$QuantaWebApp::in_standby_region;
 
 	# The first run steps through all revision numbers, which takes long once they come from two ranges.
 	maintain(qw(update --quick));
@@ -112,6 +116,7 @@ $app->check(
 	server => sub { php('-S', "127.0.0.1:$app->{port}", '-t', $wiki) },
 	visit => \&visit,
 	migrate => \&migrate,
+	reconfigure => \&cache_in_database,
 	traces => q{
 		SELECT count(*) FROM "user" JOIN ipblocks ON ipb_user = user_id WHERE user_name = 'UNAME' UNION ALL
 		SELECT count(*) FROM page JOIN revision ON rev_id = page_latest JOIN page_restrictions ON pr_page = page_id
