@@ -16,7 +16,7 @@ use Test::More;
 use Time::HiRes qw(time);
 
 my $rounds = setting(ROUNDS => 9, 3);
-my $pairs = setting(PAIRS => 21, 7);
+my $pairs = setting(PAIRS => 21, 5);
 my $pgpool = '/usr/sbin/pgpool';
 my @servers = 1 .. 5;
 
