@@ -10,7 +10,10 @@ use QuantaCluster;
 use Test::More;
 
 # The files that may differ, each with the item of "Differences" in docs/applications/auto.md that explains it.
-my %differs = ();
+my %differs = (
+	'regress/stats' => 'statistics show a read on the server that runs it',
+	'isolation/stats' => 'statistics show a read on the server that runs it',
+	'isolation/timeouts' => 'LOCK TABLE does not wait for a block on a replica');
 
 my $suites = $ENV{QUANTADB_SUITES} or die 'QUANTADB_SUITES is not set';
 my ($libraries) = split /\n/, QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--pkglibdir');
@@ -18,8 +21,9 @@ my $work = "$ENV{TMPDIR}/suites";
 mkdir $work;
 QuantaCluster::run_ok('cp', "$suites/regress/regress.so", glob("$libraries/{autoinc,refint}.so"), $work);
 
+# With hot_standby_feedback, the tests of pruning would depend on when a replica reports.
 my ($port) = QuantaCluster::free_ports(1);
-my $conf = "max_prepared_transactions = 10\nmax_connections = 80\nhot_standby_feedback = on\n"
+my $conf = "max_prepared_transactions = 10\nmax_connections = 80\n"
   . "synchronize_seqscans = off\nallow_in_place_tablespaces = on\nquantadb.router_safe_libraries = 'regress'\n"
   . "shared_buffers = 64MB\nquantadb.router_timeout = 2min\nlog_min_messages = warning";
 my $direct = QuantaCluster->new_cluster(n => 1, conf => $conf);
@@ -43,6 +47,22 @@ sub output_of
 	return QuantaCluster::slurp("$work/$route-$suite/results/$name.out") =~ s{\Q$work/$route-$suite\E}{}gr;
 }
 
+# Which blocks begin on a replica depends on timing, so this difference is recognized by its form.  A permutation may
+# differ only from a step on at which DDL or LOCK TABLE waits on a direct connection, and does not with the route auto.
+sub only_ddl_does_not_wait
+{
+	my ($expected, $output) = map { [ split /^(?=starting permutation)/m ] } @_;
+	my $ddl = qr/\b(?:ALTER|CLUSTER|DROP|LOCK|REINDEX|TRUNCATE|VACUUM)\b/i;
+	return 0 if @$expected != @$output;
+	for my $i (grep { $expected->[$_] ne $output->[$_] } 0 .. $#$expected)
+	{
+		my ($same) = ($expected->[$i] ^ $output->[$i]) =~ /^(\0*)/;
+		my ($step) = substr($expected->[$i], 0, length $same) =~ /.*^(step .*)/ms;
+		return 0 if substr($expected->[$i], length $same) !~ /^ <waiting/ || $step !~ $ddl;
+	}
+	return 1;
+}
+
 # Some tests have several expected outputs, and two direct runs need not give the same one.
 sub check_suite
 {
@@ -58,7 +78,10 @@ sub check_suite
 		my $output = output_of('auto', $suite, $name);
 		my @expected = map { QuantaCluster::slurp($_) } glob "$suites/$suite/expected/$name\{,_[0-9]}.out";
 		my $is_same = grep { $_ ne '' && $_ eq $output } output_of('direct', $suite, $name), @expected;
-		ok($is_same || $differs{"$suite/$name"}, "$suite/$name " . ($is_same ? 'is the same' : 'differs'));
+		my $reason = $is_same ? 'the same' : $differs{"$suite/$name"};
+		$reason //= 'DDL does not wait for a block on a replica'
+		  if only_ddl_does_not_wait(output_of('direct', $suite, $name), $output);
+		ok($reason, "$suite/$name: " . ($reason // 'differs'));
 	}
 	return;
 }
