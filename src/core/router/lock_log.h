@@ -17,7 +17,8 @@ typedef struct QdbLoggedLock
 {
 	uint32_t	database;
 	uint32_t	relation;
-	uint64_t	lsn;			/* after the record of the lock, and not after that of its commit */
+	uint64_t	lsn;			/* after the record of the lock, and not after
+								 * that of its commit */
 } QdbLoggedLock;
 
 /* The latest locks, in the order of their positions. */

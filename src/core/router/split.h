@@ -31,14 +31,17 @@
 /* What the messages of a request show before it is sent.  "key" starts as a hash of the user and the database. */
 typedef struct QdbSurvey
 {
-	uint32_t	key;			/* equal for requests that differ only in literals */
+	uint32_t	key;			/* equal for requests that differ only in
+								 * literals */
 	uint32_t	messages;
 	uint32_t	bytes;
-	bool		complete;		/* all of it has arrived, and nothing in it asks for the primary */
+	bool		complete;		/* all of it has arrived, and nothing in it
+								 * asks for the primary */
 	bool		reads;
 	bool		begins;
 	bool		executes;
-	bool		looks;			/* it may do more than end a block, so the replica must be current */
+	bool		looks;			/* it may do more than end a block, so the
+								 * replica must be current */
 	const char *parsed;			/* the name in the last Parse */
 } QdbSurvey;
 
@@ -64,7 +67,8 @@ typedef struct QdbSplitFacts
 {
 	char		status;			/* of the transaction */
 	bool		away;			/* a replica has answered the last request */
-	bool		has_primary;	/* the session has a backend there that could continue a block */
+	bool		has_primary;	/* the session has a backend there that could
+								 * continue a block */
 	bool		is_tied;		/* it has state that only that backend has */
 	uint8_t		writing_blocks;
 } QdbSplitFacts;
@@ -77,10 +81,12 @@ typedef enum QdbResponseVerdict
 {
 	QDB_RESPONSE_PENDING,
 	QDB_RESPONSE_ACCEPTED,
-	QDB_RESPONSE_DECLINED,		/* this and the next two leave the request to the primary */
+	QDB_RESPONSE_DECLINED,		/* this and the next two leave the request to
+								 * the primary */
 	QDB_RESPONSE_UNFIT,			/* the backend is of no further use */
 	QDB_RESPONSE_STALLED,		/* nor is its server */
-	QDB_RESPONSE_FINAL			/* the last message ends the session, as it would on the primary */
+	QDB_RESPONSE_FINAL			/* the last message ends the session, as it
+								 * would on the primary */
 } QdbResponseVerdict;
 
 typedef struct QdbResponse
@@ -103,7 +109,8 @@ typedef struct QdbReadFloor
 {
 	uint64_t	epoch;
 	QdbCommitEnd position;
-	QdbCommitEnd shown;			/* the most that a replica has shown, and the primary must show too */
+	QdbCommitEnd shown;			/* the most that a replica has shown, and the
+								 * primary must show too */
 } QdbReadFloor;
 
 extern void qdb_raise_read_floor(QdbReadFloor *floor, uint64_t epoch, QdbCommitEnd position);

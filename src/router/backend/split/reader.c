@@ -213,6 +213,7 @@ is_allowed_builtin(HeapTuple tuple)
 	if (proc->oid < FirstNormalObjectId && proc->provolatile == PROVOLATILE_IMMUTABLE)
 		return true;
 	symbol = text_of(tuple, Anum_pg_proc_prosrc);
+
 	builtin = proc->oid < FirstNormalObjectId ? proc->oid : fmgr_internal_function(symbol);
 	allowed = OidIsValid(builtin) && qdb_builtin_runs_on_replica(symbol, func_volatile(builtin));
 	pfree(symbol);

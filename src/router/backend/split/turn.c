@@ -37,7 +37,8 @@ bool		qdb_session_splits = false;
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
 static TimeLineID floor_timeline = 0;
 static int64 has_readers_until_us = 0;
-static bool shows_command = false;	/* replicas must replay all WAL of this request */
+static bool shows_command = false;	/* replicas must replay all WAL of this
+									 * request */
 static bool has_napped = false; /* in this turn */
 
 /* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
@@ -170,7 +171,8 @@ continue_block(const QdbReading *reading, char status)
 		qdb_transaction_lost = true;
 	}
 	else if (reading->has_queried)
-		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
+		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether
+											 * there has been one */
 }
 
 /* A replica gets only WAL that has been flushed. */
