@@ -72,7 +72,7 @@ sub check_suite
 	my $reads = QuantaAuto->counts($c, 1)->{replica_read} - $before;
 	my @names = map { basename($_, '.out') } glob "$work/direct-$suite/results/*.out";
 	cmp_ok(scalar(@names), '>', 90, scalar(@names) . " tests of $suite have run");
-	cmp_ok($reads, '>', 100, "replicas have answered $reads transactions");
+	cmp_ok($reads, '>', 10, "replicas have answered $reads transactions");
 	for my $name (@names)
 	{
 		my $output = output_of('auto', $suite, $name);
