@@ -54,7 +54,10 @@ sub install
 	my ($c, $directory) = ($self->{cluster}, $self->directory($i));
 	my $shipped = output_of("$ENV{PG_BINDIR}/pg_config", '--sharedir') =~ s{\n}{/quantadb/keepalived}r;
 	QuantaCluster::run_ok(qw(install -d -m 755), $directory);
-	QuantaCluster::run_ok(qw(install -m 644), "$shipped/quantadb.conf", $directory);
+
+	# Debian 13's keepalived does not start without its keepalived.config-opts.
+	QuantaCluster::run_ok(qw(install -m 644), "$shipped/quantadb.conf", glob('/etc/keepalived/*.config-opts'),
+		$directory);
 	QuantaCluster::run_ok(qw(install -m 755), "$shipped/quantadb-check.pl", "$shipped/quantadb-reset.pl", $directory);
 	my %parameters = (
 		ADDRESS => HOST,
