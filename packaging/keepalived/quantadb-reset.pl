@@ -14,8 +14,8 @@
 use strict;
 use warnings;
 use List::Util qw(max min);
-use Socket qw(AF_INET IPPROTO_TCP MSG_DONTWAIT SOCK_DGRAM SOCK_RAW SOL_SOCKET SO_ATTACH_FILTER SO_REUSEPORT
-  INADDR_ANY inet_pton pack_sockaddr_in unpack_sockaddr_in);
+use Socket qw(AF_INET IPPROTO_IP IPPROTO_TCP IP_HDRINCL MSG_DONTWAIT SOCK_DGRAM SOCK_RAW SOL_SOCKET SO_ATTACH_FILTER
+  SO_REUSEPORT INADDR_ANY inet_pton pack_sockaddr_in unpack_sockaddr_in);
 use Sys::Syslog qw(openlog syslog);
 use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime sleep);
 
@@ -99,6 +99,7 @@ sub open_raw
 	socket(my $socket, AF_INET, SOCK_RAW, IPPROTO_TCP) or die "could not create a raw socket: $!\n";
 	setsockopt($socket, SOL_SOCKET, SO_ATTACH_FILTER, pack('S x![P] P', length($filter) / 8, $filter))
 	  or die "could not attach a socket filter: $!\n";
+	setsockopt($socket, IPPROTO_IP, IP_HDRINCL, 1) or die "could not set IP_HDRINCL: $!\n";
 
 	# This fails if the address has already left again.
 	return bind($socket, pack_sockaddr_in(0, $address)) ? $socket : undef;
@@ -112,15 +113,32 @@ sub read_syn
 	return;
 }
 
-sub tickle
+# The kernel completes the IP header.
+sub send_ack
 {
-	my ($connection) = @_;
-	my ($client, $client_port, $our_port) = unpack('a4 n n', $connection);
-	my $segment = pack('n n N N C C n n n', $our_port, $client_port, 0, 0, 5 << 4, 0x10, 1024, 0, 0);
-	my $sum = unpack('%32n*', $address . $client . pack('n n', IPPROTO_TCP, length $segment) . $segment);
+	my ($from, $from_port, $to, $to_port) = @_;
+	my $segment = pack('n n N N C C n n n', $from_port, $to_port, 0, 0, 5 << 4, 0x10, 1024, 0, 0);
+	my $sum = unpack('%32n*', $from . $to . pack('n n', IPPROTO_TCP, length $segment) . $segment);
 	$sum = ($sum & 0xffff) + ($sum >> 16) while $sum >> 16;
 	substr($segment, 16, 2, pack('n', ~$sum & 0xffff));
-	send($raw, $segment, MSG_DONTWAIT, pack_sockaddr_in(0, $client));
+	my $ip_header = pack('C x7 C C x2 a4 a4', 0x45, 64, IPPROTO_TCP, $from, $to);
+	send($raw, $ip_header . $segment, MSG_DONTWAIT, pack_sockaddr_in(0, $to));
+	return;
+}
+
+# If another holder has reset our clients, our own ends need the same ACK, or their transactions would stay open.
+sub tickle
+{
+	for my $connection (@to_tickle)
+	{
+		my ($client, $client_port, $our_port) = unpack('a4 n n', $connection);
+		send_ack($address, $our_port, $client, $client_port);
+	}
+	for my $connection (established())
+	{
+		my ($client, $client_port, $our_port) = unpack('a4 n n', $connection);
+		send_ack($client, $client_port, $address, $our_port);
+	}
 	return;
 }
 
@@ -150,7 +168,7 @@ sub run_timers
 	if (@tickle_times && now() >= $tickle_times[0])
 	{
 		shift @tickle_times;
-		tickle($_) for @to_tickle;
+		tickle();
 	}
 	if (now() >= $next_list)
 	{

@@ -30,8 +30,19 @@ for my $case ([ 1, qr/^0\z/, 'the holder keeps' ], [ 2, qr/^1 no answer from 127
 	kill 'CONT', $worker;
 }
 
+# A stalled keepalived keeps the address because of its priority, but another machine has reset its clients.
+my $row = 1;
+my $abandoned = $address->session;
+$abandoned->sql("BEGIN; INSERT INTO t VALUES ($row)");
+my @vrrp = QuantaCluster::children_of($address->{pid}[1]);
+kill 'STOP', @vrrp;
+is($abandoned->poll(60), 'closed', 'another machine takes over from a stalled keepalived');
+kill 'CONT', @vrrp;
+$c->becomes(sub { join(' ', $address->holders) }, '1', 'and gives the address back');
+is(($c->sql_try(1, "SET lock_timeout = '30s'; INSERT INTO t VALUES ($row)"))[2],
+	'', 'the transaction of the client that was reset is rolled back');
+
 # Leaves a transaction open on the holder, and checks that its row can be inserted again after the move.
-my $row = 0;
 sub moves
 {
 	my ($name, $seconds, $break, $repair) = @_;
