@@ -158,6 +158,9 @@ sub release
 {
 	return unless $raw;
 	($raw, @tickle_times) = ();
+
+	# The address may be back already, or be the machine's own by mistake.
+	return if has_address();
 	system('ss', '--kill', '--tcp', '--numeric', '--no-header', 'src', $address_text) == 0
 	  or syslog('warning', 'could not close the connections to %s with ss', $address_text);
 	return;

@@ -22,6 +22,13 @@ like($address->check(1, 'db.example', 9432, 8432), qr/^[1-9]\d* usage: /, 'the c
 like($address->check(1, QuantaAddress::HOST, 9, 8432), qr/^1 the router does not answer on port 9;/,
 	'and fails without a router');
 
+my $direct = QuantaAsyncSession->new($net->host(1), $c->node(1)->{sql}, database => 'postgres');
+QuantaCluster::append_file("$c->{dir}/events", qq{INSTANCE "quantadb" BACKUP 200\n});
+QuantaCluster::run_ok($address->enter(1), '/etc/keepalived/quantadb-reset.pl',
+	$net->host(1), 9433, QuantaAddress::TEST_HOST, "$c->{dir}/events");
+is($direct->ask('SELECT 1'), 'T D:1 C:SELECT 1 Z:I', "the machine's own address, given by mistake, keeps its connections");
+close $direct->{socket};
+
 my $idle = $address->session;
 $idle->sql('CREATE TABLE t (x int PRIMARY KEY)');
 $c->promote(2);
