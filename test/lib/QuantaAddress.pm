@@ -4,7 +4,8 @@
 #	my $address = QuantaAddress->new($net);		# n1 is the primary, and holds the address
 #	my $c = $address->{cluster};
 #
-# With quick => 1, the cluster and keepalived have their default timeouts.  Otherwise both allow for stalls.
+# With quick => 1, the cluster and keepalived have their default timeouts.  Otherwise both allow for stalls,
+# and failed_checks replaces the 10 failures after which a holder gives up.
 package QuantaAddress;
 
 use strict;
@@ -62,9 +63,9 @@ sub install
 	my %parameters = (
 		ADDRESS => HOST,
 		PEERS => join(',', (map { $c->node($_)->{host} } $c->all_but($i)), TEST_HOST),
-		PRIORITY => 250 - 50 * $i,
+		PRIORITY => 350 - 100 * $i,
 		HTTP_PORT => $c->node($i)->{http},
-		$self->{quick} ? () : (HEARTBEAT => 1.5, FAILED_CHECKS => 10));
+		$self->{quick} ? () : (HEARTBEAT => 2, FAILED_CHECKS => $self->{failed_checks} // 10));
 	my $conf = QuantaCluster::slurp("$shipped/keepalived.conf");
 	$conf =~ s/^\$$_=.*/\$$_=$parameters{$_}/m or die "keepalived.conf has no parameter $_" for keys %parameters;
 	QuantaCluster::append_file("$directory/keepalived.conf", $conf);

@@ -13,7 +13,9 @@ use Time::HiRes qw(time);
 my $SIOCOUTQ = 0x5411;
 
 my $net = QuantaNet->new(3);
-my $address = QuantaAddress->new($net, quick => timing());
+
+# On a busy machine, a demotion or an election can take any number of checks.
+my $address = QuantaAddress->new($net, quick => timing(), failed_checks => 120);
 my $c = $address->{cluster};
 
 is(QuantaAddress::output_of($address->enter(1), 'sh', '-c', '/usr/sbin/keepalived --config-test 2>&1; echo $?'),
@@ -63,20 +65,20 @@ my $began = time;
 $net->unplug(1);
 is($waiting->poll(60), 'closed', 'a client that waits for an answer learns that the machine has vanished');
 is($idle->poll(60), 'closed', 'so does an idle client');
-my $holder = $address->await_move(1);
 
 # A router refuses logins if the failover takes long, as it does with the timeouts that allow for stalls.
 my $session;
 $c->wait_for(sub { $session = $address->session }, 60, 'a login through the address');
 $session->sql('INSERT INTO t VALUES (4)');
 timing_ok(time - $began, '<=', 1.5, 'seconds until the next commit, although the machine was also the primary');
+my $holder = $address->await_move(1);
 
 $net->plug(1);
 $c->wait_complete(120);
 $address->await_state(1, 'BACKUP');
 
 # A machine that preempts would do so after four heartbeats at most.
-is($session->poll(timing() ? 2 : 7), undef, 'the return of the machine with the highest priority ends no session');
+is($session->poll(timing() ? 2 : 9), undef, 'the return of the machine with the highest priority ends no session');
 is(join(' ', $address->holders), $holder, 'the address stays');
 is($session->sql(q{SELECT string_agg(x::text, ' ' ORDER BY x) FROM t}), '1 2 3 4', 'every row is there');
 done_testing();
