@@ -103,10 +103,13 @@ sub stop
 sub log_of { my ($self, $i) = @_; return QuantaCluster::slurp($self->directory($i) . '.log') }
 sub states { my ($self, $i) = @_; return $self->log_of($i) =~ /\(quantadb\) Entering (\w+) STATE/g }
 
+# keepalived does not wait for quantadb-reset.pl, which misses announcements until it has opened its port.
 sub await_state
 {
 	my ($self, $i, $state) = @_;
-	return $self->{cluster}->wait_for(sub { ('', $self->states($i))[-1] eq $state },
+	my ($sockets, $bound) = ("/proc/$self->{net}{holder}[$i]/net/udp", sprintf(' 00000000:%04X ', PORT));
+	return $self->{cluster}->wait_for(
+		sub { ('', $self->states($i))[-1] eq $state && QuantaCluster::slurp($sockets) =~ /$bound/ },
 		30, "keepalived of n$i is $state");
 }
 

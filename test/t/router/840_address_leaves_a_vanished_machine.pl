@@ -28,7 +28,7 @@ my $direct = QuantaAsyncSession->new($net->host(1), $c->node(1)->{sql}, database
 QuantaCluster::append_file("$c->{dir}/events", qq{INSTANCE "quantadb" BACKUP 200\n});
 QuantaCluster::run_ok($address->enter(1), '/etc/keepalived/quantadb-reset.pl',
 	$net->host(1), 9433, QuantaAddress::TEST_HOST, "$c->{dir}/events");
-is($direct->ask('SELECT 1'), 'T D:1 C:SELECT 1 Z:I', "the machine's own address, given by mistake, keeps its connections");
+is($direct->ask('SELECT 1'), 'T D:1 C:SELECT 1 Z:I', "given the machine's own address, the script closes nothing");
 close $direct->{socket};
 
 my $idle = $address->session;
