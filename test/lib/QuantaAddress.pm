@@ -4,7 +4,8 @@
 #	my $address = QuantaAddress->new($net);		# n1 is the primary, and holds the address
 #	my $c = $address->{cluster};
 #
-# With quick => 1, the cluster and keepalived have their default timeouts.  Otherwise both allow for stalls.
+# With quick => 1, the cluster and keepalived have their default timeouts.  Otherwise both allow for stalls,
+# and failed_checks replaces the 10 failures after which a holder gives up.
 package QuantaAddress;
 
 use strict;
@@ -54,14 +55,17 @@ sub install
 	my ($c, $directory) = ($self->{cluster}, $self->directory($i));
 	my $shipped = output_of("$ENV{PG_BINDIR}/pg_config", '--sharedir') =~ s{\n}{/quantadb/keepalived}r;
 	QuantaCluster::run_ok(qw(install -d -m 755), $directory);
-	QuantaCluster::run_ok(qw(install -m 644), "$shipped/quantadb.conf", $directory);
+
+	# Debian 13's keepalived does not start without its keepalived.config-opts.
+	QuantaCluster::run_ok(qw(install -m 644), "$shipped/quantadb.conf", glob('/etc/keepalived/*.config-opts'),
+		$directory);
 	QuantaCluster::run_ok(qw(install -m 755), "$shipped/quantadb-check.pl", "$shipped/quantadb-reset.pl", $directory);
 	my %parameters = (
 		ADDRESS => HOST,
 		PEERS => join(',', (map { $c->node($_)->{host} } $c->all_but($i)), TEST_HOST),
-		PRIORITY => 250 - 50 * $i,
+		PRIORITY => 350 - 100 * $i,
 		HTTP_PORT => $c->node($i)->{http},
-		$self->{quick} ? () : (HEARTBEAT => 1.5, FAILED_CHECKS => 10));
+		$self->{quick} ? () : (HEARTBEAT => 2, FAILED_CHECKS => $self->{failed_checks} // 10));
 	my $conf = QuantaCluster::slurp("$shipped/keepalived.conf");
 	$conf =~ s/^\$$_=.*/\$$_=$parameters{$_}/m or die "keepalived.conf has no parameter $_" for keys %parameters;
 	QuantaCluster::append_file("$directory/keepalived.conf", $conf);
@@ -99,10 +103,13 @@ sub stop
 sub log_of { my ($self, $i) = @_; return QuantaCluster::slurp($self->directory($i) . '.log') }
 sub states { my ($self, $i) = @_; return $self->log_of($i) =~ /\(quantadb\) Entering (\w+) STATE/g }
 
+# keepalived does not wait for quantadb-reset.pl, which misses announcements until it has opened its port.
 sub await_state
 {
 	my ($self, $i, $state) = @_;
-	return $self->{cluster}->wait_for(sub { ('', $self->states($i))[-1] eq $state },
+	my ($sockets, $bound) = ("/proc/$self->{net}{holder}[$i]/net/udp", sprintf(' 00000000:%04X ', PORT));
+	return $self->{cluster}->wait_for(
+		sub { ('', $self->states($i))[-1] eq $state && QuantaCluster::slurp($sockets) =~ /$bound/ },
 		30, "keepalived of n$i is $state");
 }
 
