@@ -1,0 +1,285 @@
+#!/bin/bash
+#
+# member.sh MAJOR TIMEOUT STEP ARGUMENT...
+#	The steps of the role that look at a server or wait for it.  Runs as root, and can be repeated.
+#	A step that changes something prints a line that begins with "changed: ".  No argument is secret.
+#
+set -euo pipefail
+export LC_ALL=C.UTF-8 PATH=/usr/sbin:/usr/bin:/sbin:/bin
+unset "${!PG@}"
+umask 022
+cd /
+
+die() { echo "$*" >&2; exit 1; }
+
+# shellcheck source=/dev/null
+release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
+major=$1 timeout=$2
+case $major/$release in
+/bookworm) major=15 ;;
+/trixie) major=17 ;;
+[1-9][0-9]/*) ;;
+*) die 'Set quantadb_postgresql to the major version of PostgreSQL.' ;;
+esac
+bin=/usr/lib/postgresql/$major/bin etc=/etc/postgresql/$major/main data=/var/lib/postgresql/$major/main
+settings=$etc/conf.d/quantadb-ansible.conf
+[ ! -e "$etc/postgresql.conf" ] || data=$(pg_conftool -s "$major" main show data_directory)
+
+as_postgres() { runuser -u postgres -- "$@"; }
+ask() { PGCONNECT_TIMEOUT=30 as_postgres "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -c "$1"; }
+is_running() { pg_ctlcluster "$major" main status >/dev/null 2>&1; }
+is_member() { [ -e "$data/quantadb/identity" ] || [ -e "$data/quantadb/identity.copy" ]; }
+has_directory() { [ -n "$(ls -A "$data/" 2>/dev/null)" ]; }
+has_pending() { [ "$(ask 'SELECT bool_or(pending_restart) FROM pg_settings')" = t ]; }
+status() { curl -sf --noproxy '*' -m 10 http://127.0.0.1:8432/cluster/status | jq -er "$@"; }
+
+# Has a package replaced the library since the server started?
+runs_old_library() {
+	is_running && grep -q '/quantadb\.so.* (deleted)$' "/proc/$(head -n 1 "$data/postmaster.pid")/maps"
+}
+
+# The command prints why it is not satisfied.
+wait_until() {	# seconds, command...
+	local end=$((SECONDS + $1)) reason
+	until reason=$("${@:2}" 2>&1); do
+		[ $SECONDS -lt $end ] || die "Gave up after $1 s: ${reason:-the server does not answer}"
+		sleep 1
+	done
+}
+
+# ---- before the server is a member ----
+
+# This only spares a server that is in use from being reconfigured.  The check that protects data is
+# QuantaDB's own, which is more thorough, and runs when the server joins.
+readonly in_use="SELECT EXISTS (SELECT FROM pg_database WHERE oid >= 16384
+	UNION ALL SELECT FROM pg_roles WHERE oid >= 16384 AND rolname <> 'quantadb_admin'
+	UNION ALL SELECT FROM pg_class c WHERE oid >= 16384 AND relkind IN ('r', 'p', 'm', 'S') AND NOT EXISTS
+		(SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e'))"
+
+# Prints why the server cannot be used for this cluster, or nothing.
+obstacle() {	# name of the cluster
+	local ours=
+	has_directory || return 0
+	! grep -qsxF "quantadb.cluster_name = '$1'" "$settings" || ours=yes
+	if is_member; then
+		[ -n "$ours" ] || echo "is a member of another cluster, or of one that this role did not create."
+	elif [ -n "$ours" ]; then
+		[ "$(ask "$in_use AND NOT pg_is_in_recovery()" 2>/dev/null)" != t ] || echo "has data of its own."
+	else
+		case $(ask "$in_use OR pg_is_in_recovery()" 2>/dev/null) in
+		f) is_running || echo "has a stopped server, which may have data." ;;
+		t) echo "has a database that is not empty." ;;
+		*) echo "has a server that is stopped or refuses the user postgres, and may have data." ;;
+		esac
+	fi
+}
+
+system_identifier() { "$bin/pg_controldata" "$data" 2>/dev/null | sed -n 's/^Database system identifier: *//p' || true; }
+
+# The consent names the data instead of the machine, so it cannot apply to anything else in a later run.
+may_discard() {	# list of system identifiers
+	local identifier
+	identifier=$(system_identifier)
+	[ -n "$identifier" ] && [ -e "$etc/postgresql.conf" ] && [[ " ${1//[^0-9]/ } " == *" $identifier "* ]]
+}
+
+step_survey() {	# machine, name of the cluster, version, system identifiers, address
+	local problem id='' installed others outdated=false formed=false python=false
+	problem=$(obstacle "$2")
+	installed=$(dpkg-query -W -f '${Version}' "postgresql-$major-quantadb" 2>/dev/null) || true
+	if [ -z "$problem" ] && is_member; then
+		id=$(grep -hsaoPm 1 '^cluster=\K[0-9a-f-]{36}$' "$data"/quantadb/identity{,.copy} | sed -n 1p) || true
+		if [ "$installed" != "$3" ] || runs_old_library; then outdated=true; fi
+		[ -n "$id" ] || problem="has a damaged file quantadb/identity."
+		dpkg --compare-versions "$installed" le "$3" ||
+			problem="has QuantaDB $installed, and the role does not downgrade. Correct quantadb_version."
+	elif [ -n "$problem" ] && may_discard "$4"; then
+		problem=
+	elif [ -n "$problem" ] && may_discard "$(system_identifier)"; then
+		problem+=" To delete that data for good, add -e quantadb_discard_data=$(system_identifier)."
+	fi
+	others=$(compgen -G '/etc/postgresql/*/*/postgresql.conf' | grep -cvxF "$etc/postgresql.conf") || true
+	[ "$others" = 0 ] || problem="has a PostgreSQL server other than $major/main; see pg_lsclusters."
+	if [ -n "$5" ] && [ -s /etc/keepalived/keepalived.conf ] && ! grep -q quantadb.conf /etc/keepalived/keepalived.conf; then
+		problem="uses keepalived for something else. Remove /etc/keepalived/keepalived.conf, or unset quantadb_address."
+	fi
+	if [ -e "$etc/conf.d/quantadb-formed.conf" ] && [ -z "$(obstacle "$2")" ]; then formed=true; fi
+	! python3 -c 'import apt_pkg' 2>/dev/null || python=true
+	printf '{"name": "%s", "release": "%s", "major": "%s", "python": %s, ' "$1" "$release" "$major" $python
+	printf '"cluster_id": "%s", "formed": %s, "outdated": %s, "problem": "%s", ' "$id" $formed $outdated "$problem"
+	printf '"layout": "%s"}\n' "$(grep -soP '^# Layout: \K\w+' "$settings")"
+}
+
+step_create() {	# name of the cluster, system identifiers, options of initdb...
+	local problem
+	problem=$(obstacle "$1")
+	if [ -n "$problem" ]; then
+		may_discard "$2" || die "This machine $problem"
+		pg_dropcluster --stop "$major" main
+		echo "changed: deleted $data"
+	fi
+	if [ ! -e "$etc/postgresql.conf" ]; then
+		# If the run ends here, the next one can see that the running server is empty.
+		pg_createcluster --start --port 5432 "$major" main -- "${@:3}"
+		echo 'changed: created the server'
+	elif ! has_directory; then
+		pg_ctlcluster "$major" main stop || true
+		install -d -o postgres -g postgres "${data%/*}"
+		install -d -o postgres -g postgres -m 700 "$data"
+		as_postgres "$bin/initdb" -D "$data" "${@:3}"
+		rm "$data"/{postgresql,pg_hba,pg_ident}.conf
+		echo 'changed: created the data directory'
+	fi
+}
+
+# ---- configuration ----
+
+configure_backups() {
+	local wanted file=$etc/conf.d/backup.conf
+	wanted=$(as_postgres "$bin/quantadb-backup" settings)
+	[ "$wanted" != "$(cat "$file" 2>/dev/null)" ] || return 0
+	echo "$wanted" >"$file.new"
+	mv "$file.new" "$file"
+	echo "changed: wrote $file"
+}
+
+# A parameter that waits for a restart has an error too.
+readonly errors="SELECT format('%s, line %s: %s', sourcefile, sourceline, error) FROM pg_file_settings
+	WHERE error IS NOT NULL AND coalesce(lower(name), '') NOT IN (SELECT lower(name) FROM pg_settings WHERE pending_restart)
+	UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error) FROM pg_hba_file_rules WHERE error IS NOT NULL"
+
+step_start() {	# "backups" or nothing
+	local found
+	[ $# = 0 ] || configure_backups
+	if ! is_running; then
+		pg_ctlcluster "$major" main start || die "$(tail -n 5 "/var/log/postgresql/postgresql-$major-main.log")"
+		echo 'changed: started the server'
+		return
+	fi
+	pg_ctlcluster --skip-systemctl-redirect "$major" main reload
+
+	# A server that is joining may admit nobody.  The next step waits for it.
+	found=$(ask "$errors") || return 0
+	[ -z "$found" ] || die "Correct these errors and run again before any server restarts: $found"
+	if ! is_member && { has_pending || runs_old_library; }; then
+		pg_ctlcluster "$major" main restart || die "$(tail -n 5 "/var/log/postgresql/postgresql-$major-main.log")"
+		echo 'changed: restarted the server'
+	fi
+}
+
+has_joined() {	# machines, voters
+	# shellcheck disable=SC2016 # variables of jq
+	status --arg machines "$1" --arg voters "$2" '
+		def among($list): IN($list | split(",")[]);
+		.node as $own | if (.state | among("primary,replica") | not) then "the state is \(.state): \(.why_not)"
+		elif (.primary | among($machines) | not) then "the primary, \(.primary), is not in the inventory"
+		elif ($own | among($voters)) and all(.nodes[]; .name != $own or .role != "voter") then "it has no vote yet"
+		else "" end | if . == "" then true else halt_error end' &&
+		curl -sSf --noproxy '*' -m 10 http://127.0.0.1:8432/readiness && ask 'SELECT FROM quantadb_status()'
+}
+
+step_await() {	# machines, voters
+	wait_until "$timeout" has_joined "$1" "$2"
+	echo "primary: $(status .primary)"
+	! has_pending || echo 'a restart is pending'
+}
+
+# ---- restarts ----
+
+is_healthy() {
+	status '[.nodes[] | select(.role | IN("voter", "witness", "learner"))] as $voters
+		| [$voters[] | select(.state | IN("primary", "replica") | not) | "\(.name) is \(.state)"]
+		+ [select(.state | IN("primary", "replica") | not) | "this member is \(.state)"]
+		+ [select(.can_lose < 1) | "can_lose is \(.can_lose)"]
+		| if . == [] then true else "the cluster cannot spare a member: " + join(", ") | halt_error end'
+}
+
+require_health() { wait_until $((timeout < 60 ? timeout : 60)) is_healthy; }
+
+# The answer of another member only selects among steps that are all safe, so it needs no authentication.
+runs_version() {	# host and port, version of a package
+	local version
+	version=$(curl -sfk --noproxy '*' -m 10 "https://$1/node" | jq -er .quantadb_version) || return 1
+	[[ ${2#"$version"} != [0-9.]* && $2 == "$version"* ]]
+}
+
+members() {	# condition of jq; prints the name, and the host and port
+	status "[.nodes[] | select($1)] | sort_by(-.priority, .lag_bytes)[]"'
+		| "\(.name) \(.host | if contains(":") then "[\(.)]" else . end):\(.http_port)"'
+}
+
+step_spare() {	# version
+	local name address target='' candidates
+	require_health
+	[ "$(status .state)" = primary ] || return 0
+	candidates=$(members '.eligible and .state == "replica"') || die 'No other member can become the primary.'
+	while read -r name address; do
+		target=${target:-$name}
+		if runs_version "$address" "$1"; then target=$name; break; fi
+	done <<<"$candidates"
+	as_postgres "$bin/quantadb" switchover "$target"
+	echo "changed: switched over to $target"
+	wait_until "$timeout" is_standby
+	wait_until "$timeout" is_healthy
+}
+
+is_standby() { status '.state == "replica"' >/dev/null; }
+
+step_load() {
+	require_health
+	pg_ctlcluster "$major" main restart
+	wait_until "$timeout" is_healthy
+}
+
+# The cluster learns of a pending change a moment after the reload.
+is_pending_known() {
+	[ "$(ask 'SELECT count(*) FROM quantadb_pending JOIN quantadb_status() USING (node)')" = 1 ] ||
+		{ ask 'SELECT' && ! has_pending; }
+}
+
+step_restart() {
+	wait_until "$timeout" is_pending_known
+	has_pending || return 0
+	require_health
+	as_postgres "$bin/quantadb" restart --pending --timeout="$timeout"
+	echo 'changed: restarted the members'
+	wait_until "$timeout" is_healthy
+}
+
+# ---- on the primary ----
+
+step_update() {	# version
+	local name address database all databases
+	all=$(members true)
+	while read -r name address; do
+		runs_version "$address" "$1" || { echo "$name is not known to run $1, so the extensions stay"; return; }
+	done <<<"$all"
+	databases=$(ask "SELECT encode(convert_to(datname, 'UTF8'), 'hex') FROM pg_database
+		WHERE datallowconn AND datconnlimit <> -2")
+	for database in $databases; do
+		PGDATABASE=$(ask "SELECT convert_from('\\x$database', 'UTF8')") \
+			as_postgres "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 <<-'END'
+			SET search_path = pg_catalog;
+			SELECT format('ALTER EXTENSION %I UPDATE', name), format('SELECT %L', 'changed: updated ' || name)
+			FROM pg_available_extensions
+			WHERE name IN ('quantadb', 'quantadb_multimaster') AND installed_version <> default_version ORDER BY name
+			\gexec
+		END
+	done
+}
+
+has_backup() {
+	local state
+	state=$(ask "SELECT CASE WHEN last_success IS NULL AND current_setting('quantadb.backup_interval') <> '0'
+		THEN 'there is no backup yet: ' || coalesce(error, 'it is still running') END FROM quantadb_backups") || return 1
+	echo "$state"
+	[ -z "$state" ]
+}
+
+step_backup() {
+	# This fails at once if the store cannot be read.
+	as_postgres "$bin/quantadb-backup" list >/dev/null
+	wait_until "$timeout" has_backup
+}
+
+"step_$3" "${@:4}"

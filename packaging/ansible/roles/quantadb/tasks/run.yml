@@ -1,0 +1,74 @@
+---
+# The steps compare the servers with their files, and use no handlers, whose notifications an interrupted run loses.
+- name: Start or reload the server
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} start {{ 'backups' if quantadb_backup else '' }}"
+  register: quantadb_result
+  changed_when: "'changed: ' in quantadb_result.stdout"
+
+- name: Wait for the cluster
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} await {{ quantadb_machines | join(',') }} {{ quantadb_voters | join(',') }}"
+  register: quantadb_state
+  changed_when: false
+
+- name: Protect a new cluster
+  when: quantadb_cluster_ids | length == 0
+  block:
+    - name: Forbid a second cluster
+      ansible.builtin.import_tasks: formed.yml
+
+    - name: Reload the server
+      ansible.builtin.command: pg_ctlcluster {{ quantadb_own.major }} main reload
+      changed_when: true
+
+- name: Upgrade one member at a time, and the primary last
+  ansible.builtin.include_tasks: upgrade.yml
+  loop: "{{ quantadb_due | reject('in', quantadb_last) | list + quantadb_due | select('in', quantadb_last) | list }}"
+  loop_control:
+    loop_var: quantadb_turn
+  vars:
+    quantadb_due: "{{ quantadb_outdated | select('in', ansible_play_batch) | list }}"
+    quantadb_last: "{{ hostvars[ansible_play_batch[0]].quantadb_state.stdout | regex_findall('primary: ([^ \r\n]+)') }}"
+
+# The cluster restarts all members that need it, so the machines after the first find nothing to do.
+- name: Restart the members whose settings need it
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} restart"
+  throttle: 1
+  when: "'restart is pending' in quantadb_state.stdout"
+  register: quantadb_result
+  changed_when: "'changed: ' in quantadb_result.stdout"
+
+- name: Provide the address for clients
+  when: quantadb_address != ''
+  block:
+    # A machine that its peers do not know yet would claim the address too, so these reload before it starts.
+    - name: Configure keepalived
+      ansible.builtin.script:
+        cmd: >-
+          address.sh {{ quantadb_own.major }}
+          {{ quantadb_machines | reject('eq', inventory_hostname) | map('extract', quantadb_hosts) | join(',') }}
+          ADDRESS={{ quantadb_address }} PRIORITY={{ 200 - quantadb_machines.index(inventory_hostname) }}
+          ROUTER_PORT={{ quantadb_settings['quantadb.router_port'] | default(9432) | int }}
+          {{ quantadb_address_parameters.items() | map('join', '=') | map('quote') | join(' ') }}
+      register: quantadb_result
+      changed_when: "'changed: ' in quantadb_result.stdout"
+
+    - name: Start keepalived
+      ansible.builtin.systemd:
+        name: keepalived
+        state: started
+        enabled: true
+
+- name: Find the primary
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} await {{ quantadb_machines | join(',') }} {{ quantadb_voters | join(',') }}"
+  run_once: true  # noqa: run-once
+  register: quantadb_state
+  changed_when: false
+
+- name: Work on the primary
+  ansible.builtin.import_tasks: primary.yml
+  delegate_to: "{{ quantadb_state.stdout | default('') | regex_findall('primary: ([^ \r\n]+)') | join }}"
+  run_once: true  # noqa: run-once

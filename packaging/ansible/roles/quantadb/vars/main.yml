@@ -1,0 +1,40 @@
+---
+# Values that the role derives.  Lists of machines come from the inventory, so --limit does not change them.
+quantadb_machines: "{{ groups[quantadb_group] | default([]) | sort }}"
+quantadb_hosts: >-
+  {%- set hosts = {} -%}
+  {%- for name in quantadb_machines -%}
+  {%- set _ = hosts.update({name: hostvars[name].quantadb_host | default(hostvars[name].ansible_host) | default(name)}) -%}
+  {%- endfor -%}
+  {{ hosts }}
+quantadb_voters: >-
+  {%- set voters = [] -%}
+  {%- for name in quantadb_machines if hostvars[name].quantadb_voter | default(true) | bool -%}
+  {%- set _ = voters.append(name) -%}
+  {%- endfor -%}
+  {{ voters }}
+
+# All machines must agree on this: the voters, and the peers of keepalived.
+quantadb_layout: "{{ [quantadb_hosts, quantadb_voters] | to_json(sort_keys=true) | hash('sha1') }}"
+
+quantadb_reserved_settings:
+  - port
+  - listen_addresses
+  - shared_preload_libraries
+  - quantadb.advertise_host
+  - quantadb.cluster_name
+  - quantadb.found
+  - quantadb.http_port
+  - quantadb.listen_addresses
+  - quantadb.node_name
+  - quantadb.secret_file
+  - quantadb.voters
+
+# These follow from the survey.
+quantadb_own: "{{ quantadb_survey[inventory_hostname] }}"
+quantadb_findings: "{{ quantadb_survey.values() | list }}"
+quantadb_cluster_ids: "{{ quantadb_findings | map(attribute='cluster_id') | select | unique | list }}"
+quantadb_outdated: "{{ quantadb_findings | selectattr('outdated') | map(attribute='name') | list }}"
+quantadb_etc: /etc/postgresql/{{ quantadb_own.major }}/main
+quantadb_package: postgresql-{{ quantadb_own.major }}-quantadb={{ quantadb_version }}
+quantadb_member: member.sh {{ quantadb_own.major }} {{ quantadb_timeout | int }}
