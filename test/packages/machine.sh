@@ -7,6 +7,7 @@
 # Changes go into DIRECTORY, where "console" is systemd's log and "pid" names the process for nsenter.
 # If DIRECTORY/../store exists, the machines share it as /srv/store.
 # The machine has a cgroup of its own and no devices, and /proc/sys and /sys are read-only.
+# With MACHINE_OWNS_NETWORK, it can change the addresses of that network, as keepalived does.
 #
 set -euo pipefail
 base=$1 directory=$2
@@ -37,7 +38,9 @@ enter_root() {
 
 if [ $$ = 1 ]; then
 	enter_root
-	exec setpriv --bounding-set -sys_time,-sys_module,-sys_rawio,-sys_boot,-net_admin,-mknod,-syslog,-audit_control,-audit_read \
+	dropped=-sys_time,-sys_module,-sys_rawio,-sys_boot,-mknod,-syslog,-audit_control,-audit_read
+	[ -n "${MACHINE_OWNS_NETWORK:-}" ] || dropped+=,-net_admin
+	exec setpriv --bounding-set "$dropped" \
 		env -i container=other /lib/systemd/systemd --unit=multi-user.target --log-target=console
 fi
 

@@ -4,15 +4,15 @@
 #	Installs QuantaDB on a bare Debian in each way that the manual offers, and runs a cluster of three
 #	such machines under systemd.  Needs root, version 2 of cgroups and a mirror (DEBIAN_MIRROR).
 #
-# WAYS selects among apt, upgrade, clone, dist and backups.  clone and dist install the last commit, and
-# backups follows the manual's pages about them.  Only the preparation of a machine has the network, so
-# it downloads the packages that apt installs later.
+# WAYS selects among apt, upgrade, clone, dist, backups and ansible.  clone and dist install the last
+# commit, backups follows the manual's pages about them, and ansible runs the role.  Only the preparation
+# of a machine has the network, so it downloads the packages that apt installs later.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "packages: must be run as root" >&2; exit 1; }
 [ $# -gt 0 ] || set -- bookworm trixie
-ways=${WAYS:-apt upgrade clone dist backups}
+ways=${WAYS:-apt upgrade clone dist backups ansible}
 state=$PWD/build/packages
 roots=$(realpath -m "${DEBIAN_ROOTS:-build/debian}")
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
@@ -82,6 +82,30 @@ add_repository() {	# root, suite
 	END
 }
 
+# The role runs "apt-get update", so a directory takes the place of the mirror.  The machines get only sshd.
+add_ansible() {	# root, suite
+	local controller=$1.controller
+	cp -a "$1" "$controller"
+	prepare "$controller" <<-'END'
+		apt-get -q --error-on=any update
+		apt-get -qy install ansible-core openssh-client openssl
+		ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+	END
+	install -D -m 600 "$controller/root/.ssh/id_ed25519.pub" "$1/root/.ssh/authorized_keys"
+	add_repository "$1" "$2"
+	prepare "$1" <<-'END'
+		apt-get -qy install openssh-server
+		echo 'UsePAM no' >/etc/ssh/sshd_config.d/test.conf
+		apt-get -qy --download-only install python3-apt keepalived iproute2 perl
+		mkdir /srv/debian
+		mv /var/cache/apt/archives/*.deb /srv/debian
+		rm /etc/apt/sources.list.d/quantadb.list /etc/apt/keyrings/quantadb.gpg
+		echo 'deb [trusted=yes] file:/srv/debian ./' >/etc/apt/sources.list
+	END
+	(cd "$1/srv/debian" && apt-ftparchive packages . >Packages)
+	prepare "$1" <<<'apt-get -q update'
+}
+
 install_source() {	# root, commands that leave the source in the current directory
 	prepare "$1" <<-END
 		apt-get -qy install make git unzip
@@ -102,6 +126,7 @@ try_way() {	# suite, way
 	cp -a "$state/$1" "$root"
 	case $2 in
 	apt | upgrade | backups) add_repository "$root" "$1" ;;
+	ansible) add_ansible "$root" "$1" ;;
 	clone)
 		git clone -q --bare --no-hardlinks . "$root/srv/origin.git"
 		install_source "$root" 'git clone -q file:///srv/origin.git quantadb && cd quantadb'
@@ -114,19 +139,19 @@ try_way() {	# suite, way
 		;;
 	*) echo "packages: unrecognized way \"$2\"" >&2; exit 2 ;;
 	esac
-	if [ "$2" = backups ]; then
-		unshare --net --mount bash test/packages/backups.sh "$root" "$machines"
+	if [[ $2 =~ backups|ansible ]]; then
+		unshare --net --mount bash "test/packages/$2.sh" "$root" "$machines"
 	else
 		unshare --net --mount bash test/packages/cluster.sh "$root" "$machines" "$kind"
 	fi
 	rm -rf "$machines"
 }
 
-scripts/deps.sh debootstrap gpg gpg-agent apt-utils iproute2 procps >&2
+scripts/deps.sh debootstrap gpg gpg-agent apt-utils iproute2 procps jq >&2
 mkdir -p "$state"
 [ -s "$state/key" ] || create_key >&2
 for suite in "$@"; do
-	[[ ! $ways =~ apt|upgrade|backups ]] || build_repository "$suite" >&2
+	[[ ! $ways =~ apt|upgrade|backups|ansible ]] || build_repository "$suite" >&2
 	[ -d "$state/$suite" ] || create_bare "$suite" >&2
 	for way in $ways; do try_way "$suite" "$way"; done
 done

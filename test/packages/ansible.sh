@@ -1,0 +1,258 @@
+#!/usr/bin/env bash
+#
+# ansible.sh ROOT DIRECTORY
+#	Runs the role in packaging/ansible, with its example inventory, on copies of the Debian in ROOT.  The
+#	controller is a machine too, whose root is ROOT.controller, so it has the Ansible of that release.
+#	Prints TAP lines.  run.sh calls this in new network and mount namespaces.
+#
+set -euo pipefail
+base=$1 directory=$2
+nodes=(1 2 3)
+export DEBIAN_FRONTEND=noninteractive MACHINE_OWNS_NETWORK=1
+unset TMPDIR http_proxy https_proxy HTTPS_PROXY
+
+# shellcheck source=test/packages/machines.sh
+. "$(dirname "$0")/machines.sh"
+
+# Every secret contains "hush".
+user="o'brien \"a\" \$HOME" database="the \"shop's\" a=b" password="hush' \"\\ \$(x) é:1"
+output=$directory/output
+
+playbook() { on 9 env -C /srv/ansible ansible-playbook site.yml -e @vars.json -vv --diff "$@" </dev/null; }
+
+succeeds() {	# options of ansible-playbook...
+	playbook "$@" >"$output" 2>&1 || { tail -n 40 "$output" >&2; die "the playbook fails with: $*"; }
+	! grep hush "$output" || die 'the output has a secret'
+}
+
+fails() {	# pattern, options of ansible-playbook...
+	! playbook "${@:2}" >"$output" 2>&1 || die "the playbook succeeds with: ${*:2}"
+	grep -qE -- "$1" "$output" || { tail -n 40 "$output" >&2; die "the playbook does not report \"$1\""; }
+	! grep hush "$output" || die 'the output has a secret'
+}
+
+changes_nothing() { ! grep ' changed=[1-9]' "$output" || die 'the run has changed something'; }
+refuses() { fails "$@"; changes_nothing; }
+expect() { [ "$("${@:2}")" = "$1" ] || die "expected \"$1\" from: ${*:2}"; }
+status() { on "$1" curl -s "localhost:8432/${3:-cluster/status}" | jq -r ".$2"; }
+identifier() { ask "$1" 'SELECT system_identifier FROM pg_control_system()'; }
+started() { ask "$1" 'SELECT pg_postmaster_start_time()'; }
+
+set_variables() {	# JSON is on standard input
+	local all
+	all=$(jq -s add "$directory/vars.json" -)
+	tee "$directory/vars.json" <<<"$all" | on 9 tee /srv/ansible/vars.json >/dev/null
+}
+
+set_accounts() {
+	jq -n --arg user "$user" --arg database "$database" --arg password "$password" \
+		'{quantadb_users: [{name: $user, password: $password}], quantadb_databases: [{name: $database, owner: $user}]}' |
+		set_variables
+}
+
+as_application() {	# host, statement
+	on 2 env PGUSER="$user" PGPASSWORD="$password" PGDATABASE="$database" PGSSLMODE=verify-full PGCONNECT_TIMEOUT=10 \
+		PGSSLROOTCERT=/etc/quantadb/server.pem psql -XAtq -h "$1" -p 9432 -c "$2"
+}
+
+rows() {	# node, options of psql...
+	PGDATABASE=$database ask "$1" "SELECT count(*), md5(string_agg(t::text, '' ORDER BY n)) FROM t" "${@:2}"
+}
+
+fill() {
+	as_application 10.0.0.2 'CREATE TABLE t AS SELECT n, random() FROM generate_series(1, 1000) n'
+	PGDATABASE=$database await 1000 ask 2 'SELECT count(*) FROM t'
+	stored=$(rows 2)
+}
+
+has_rows() { for n in "$@"; do await "$stored" rows "$n"; done; }
+
+# Tolerate a machine that stalls for two seconds, from the moment at which the cluster exists.
+relax() {
+	await '|' ask 2 "SELECT quantadb_set('failover_timeout', '6s'), quantadb_set('lease_duration', '4s')"
+}
+
+prepare_controller() {
+	base=$base.controller boot 9
+	tar -c -C packaging ansible | on 9 tar -x -C /srv
+	on 9 tee /srv/ansible/quantadb.gpg <"$base/srv/repo/quantadb.gpg" >/dev/null
+	sed -n '/openssl req/,/^ *```/{/```/!p}' docs/deploy/ansible.md | on 9 env -C /srv/ansible sh -e
+	echo '{}' >"$directory/vars.json"
+	set_variables <<-END
+		{"vault_secret": "hush-hush-hush-hush-hush'", "quantadb_version": "$version", "ansible_become": false,
+		 "ansible_ssh_use_tty": false, "ansible_ssh_common_args": "-o StrictHostKeyChecking=accept-new",
+		 "quantadb_address_parameters": {"HEARTBEAT": 2, "FAILED_CHECKS": 10},
+		 "quantadb_backup": {"QUANTADB_BACKUP_PATH": "/srv/store", "PGBACKREST_REPO1_CIPHER_TYPE": "aes-256-cbc",
+		  "PGBACKREST_REPO1_CIPHER_PASS": "hush' \"\$x"},
+		 "quantadb_settings": {"quantadb.heartbeat_interval": "300ms", "log_statement": "all", "app.text": "a'b\\\\c"}}
+	END
+	set_accounts
+}
+
+refuse_to_begin() {
+	refuses 'quantadb_secret must be.*Each user needs a password' \
+		-e '{"quantadb_secret": "hush", "quantadb_users": [{"name": "a", "password": "hush\n"}]}'
+	refuses 'leaves out db2, db3' --limit db1
+	ip link set n1 down
+	refuses 'Could not reach db1, and no other machine is a member'
+	ip link set n1 up
+	passed 'invalid variables, --limit and an unreachable machine do not lead to a cluster'
+}
+
+create() {
+	local n relaxing
+	relax &
+	relaxing=$!
+	succeeds
+	wait $relaxing
+	fill
+	has_rows 1 2 3
+	await 1000 as_application 10.0.0.100 'SELECT count(*) FROM t'
+	for n in "${nodes[@]}"; do
+		expect "never|on|a'b\\c" ask "$n" "SELECT current_setting('quantadb.found'), current_setting('data_checksums'),
+			current_setting('app.text')"
+		expect on-failure on "$n" systemctl show --value -p Restart "postgresql@$major-main"
+	done
+	passed 'one run gives a cluster, and the application reaches its database at the address with verified TLS'
+	succeeds
+	changes_nothing
+	succeeds --check
+	changes_nothing
+	passed 'a second run changes nothing'
+}
+
+restore() {
+	local primary segment
+	primary=$(status 2 'primary[2:]')
+	segment=$(ask "$primary" 'SELECT pg_walfile_name(pg_switch_wal())')
+	await t ask "$primary" "SELECT pg_stat_file('pg_wal/archive_status/$segment.done', true) IS DISTINCT FROM NULL"
+	on 3 runuser -u postgres -- sh -ec "quantadb-backup restore /var/tmp/restored
+		/usr/lib/postgresql/$major/bin/pg_ctl start -D /var/tmp/restored -l /var/tmp/restored.log \
+			-o '-p 5440 -c shared_preload_libraries= -c archive_mode=off -c listen_addresses='" >&2
+	expect "$stored" rows 3 -p 5440
+	on 3 runuser -u postgres -- "/usr/lib/postgresql/$major/bin/pg_ctl" stop -D /var/tmp/restored >&2
+	passed 'the backup restores all rows'
+}
+
+add_member() {
+	local n before
+	boot 4
+	on 4 apt-get -qy install "postgresql-$major" >&2
+	await 1 ask 4 'SELECT 1'
+	ask 4 'CREATE TABLE precious AS SELECT 42 AS n'
+	on 9 sed -i 's/^  vars:$/    db4: {ansible_host: 10.0.0.4, quantadb_voter: false}\n&/' /srv/ansible/inventory.yml
+	before=$(started 4)
+	refuses "db4 has a database that is not empty.*quantadb_discard_data=$(identifier 4)"
+	expect "42|$before" ask 4 'SELECT n, pg_postmaster_start_time() FROM precious'
+	set_variables <<<"{\"quantadb_discard_data\": \"$(identifier 4)\"}"
+	refuses 'the run must include db1, db2, db3' --limit db4
+	passed 'a machine with data is refused, and keeps it'
+
+	password+=' 2'
+	set_accounts
+	jq '{quantadb_settings: (.quantadb_settings + {shared_buffers: "64MB"})}' "$directory/vars.json" | set_variables
+	succeeds
+	has_rows 1 2 3 4
+	for n in 1 2 3 4; do expect 64MB ask "$n" 'SHOW shared_buffers'; done
+	expect replica ask 4 "SELECT role FROM quantadb_nodes WHERE name = 'db4'"
+	await 1000 as_application 10.0.0.100 'SELECT count(*) FROM t'
+	for n in 1 2 3 4; do
+		expect 0 on "$n" sh -c '{ journalctl; cat /var/log/postgresql/*.log; } | grep -c hush'
+	done
+	passed 'with consent it becomes a member; a setting and a password change; no log has a secret'
+}
+
+lose_first_machine() {
+	local id
+	id=$(status 2 cluster_id)
+	kill -KILL "$(cat "$directory/n1/pid")"
+	await gone sh -c "[ -e '$directory/n1/pid' ] || echo gone"
+	ip link delete n1
+	ip netns delete n1
+	rm -rf "$directory/n1"
+	refuses "Could not reach db1. To continue"
+	succeeds --limit 'db2'
+	changes_nothing
+	boot 1
+	succeeds --limit db1
+	expect "$id" status 1 cluster_id
+	has_rows 1
+	passed 'a lost first machine is replaced, and joins the same cluster'
+}
+
+# The run is killed between the creation of the servers and that of the cluster.
+begin_again() {
+	local n relaxing
+	for n in 1 2 3 4; do on "$n" systemctl stop keepalived; done
+	on 4 systemctl stop "postgresql@$major-main"
+	on 9 sed -i '/^    db4:/d' /srv/ansible/inventory.yml
+	set_variables <<<'{"quantadb_cluster_name": "old", "quantadb_version": "0.3.0", "quantadb_address": "",
+		"quantadb_backup": {}}'
+	refuses 'db1 is a member of another cluster'
+	has_rows 1 2 3
+	passed 'members of another cluster are refused'
+
+	set_variables <<<"{\"quantadb_discard_data\": \"$(identifier 2)\"}"
+	on 9 env -C /srv/ansible sh -c 'echo $$ >/run/playbook; exec setsid ansible-playbook site.yml -e @vars.json' \
+		>"$output" 2>&1 </dev/null &
+	await 1 grep -c 'Write the settings' "$output"
+	on 9 sh -c 'kill -KILL -$(cat /run/playbook)'
+	wait $! || true
+	relax &
+	relaxing=$!
+	succeeds
+	wait $relaxing
+	expect old status 2 cluster
+	fill
+	passed 'a run that was killed can be repeated'
+}
+
+upgrade() {
+	local n primary order
+	primary=$(status 2 'primary[2:]')
+	mapfile -t order < <(printf '%s\n' "${nodes[@]}" | grep -vx "$primary")
+	set_variables <<<"{\"quantadb_version\": \"$version\"}"
+	on "${order[1]}" apt-mark hold "postgresql-$major-quantadb" >&2
+	fails "fatal: \[db${order[1]}\]"
+	expect "$version" status "${order[0]}" quantadb_version node
+	for n in "${order[1]}" "$primary"; do expect 0.3.0 status "$n" quantadb_version node; done
+	expect 0.3.0 ask 2 "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
+	passed 'an upgrade stops at the first failure, before the primary'
+
+	# This is the state after an interruption between the installation and the restart.
+	on "${order[1]}" apt-get -qy --allow-change-held-packages install "postgresql-$major-quantadb=$version" >&2
+	succeeds
+	for n in "${nodes[@]}"; do
+		expect "$version" status "$n" quantadb_version node
+		await "$version" ask "$n" "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
+	done
+	has_rows 1 2 3
+	refuses 'does not downgrade' -e quantadb_version=0.3.0
+	passed 'the next run completes it, and every member has the same rows as before'
+}
+
+lose_all_data() {
+	local n
+	for n in "${nodes[@]}"; do
+		on "$n" sh -c "pg_ctlcluster $major main stop && mv /var/lib/postgresql/$major/main /srv/unmounted"
+	done
+	refuses 'The cluster has existed'
+	for n in 2 3; do on "$n" mv /srv/unmounted "/var/lib/postgresql/$major/main"; done
+	succeeds
+	has_rows 1 2 3
+	passed 'missing data directories lead to no empty cluster, and one lost directory is replaced'
+}
+
+version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)
+begin_machines
+install -d -m 1777 "$directory/store"
+for n in "${nodes[@]}"; do boot "$n"; done
+prepare_controller
+refuse_to_begin
+create
+restore
+add_member
+lose_first_machine
+begin_again
+upgrade
+lose_all_data
