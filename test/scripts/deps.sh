@@ -38,7 +38,7 @@ add_test_tools() {
 	command -v apt-cache >/dev/null || return 0
 	scripts/apt.sh lists
 	packages+=(haproxy prometheus strace chromium chromium-driver pgbouncer spin cppcheck shellcheck libperl-critic-perl
-		pyflakes3 python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
+		pyflakes3 ansible-lint python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
 		"${applications[@]}" fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base mkdocs mkdocs-material
 		patroni python3-etcd etcd-server libjansson-dev libyaml-dev gpg gpg-agent apt-utils keepalived)
 	# These have the version in their name, or come with the server from 17 on.

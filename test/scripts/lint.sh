@@ -2,8 +2,9 @@
 #
 # lint.sh
 #	Runs the linters on new files: cppcheck for C, shellcheck for shell, perlcritic for Perl,
-#	pyflakes for Python, and the compiler's warnings for Java and Ruby.  Also limits the width of C, Perl,
-#	shell and SQL, and refuses "PERFORM a(), b()".  plpgsql_check needs a server, so a cluster test runs it.
+#	pyflakes for Python, ansible-lint for the role, and the compiler's warnings for Java and Ruby.  Also
+#	limits the width of C, Perl, shell and SQL, and refuses "PERFORM a(), b()".  plpgsql_check needs a
+#	server, so a cluster test runs it.
 #
 #	ONLY='src/wal/stream.c'	these files, whether they are exempt or not
 #
@@ -40,6 +41,7 @@ mapfile -t perl < <(chosen \( -name '*.pl' -o -name '*.pm' -o -name '*.t' \))
 mapfile -t sql < <(chosen -name '*.sql' ! -path '*/released/*')
 mapfile -t python < <(chosen -name '*.py')
 mapfile -t ruby < <(chosen -name '*.rb')
+mapfile -t ansible < <(chosen -path '*packaging/ansible/*' -name '*.yml')
 mapfile -t java < <(chosen -name '*.java')
 
 # Define the server's macros here, because parsing its headers would take too long.  cppcheck does not
@@ -62,6 +64,9 @@ limited=("${c[@]}" "${headers[@]}" "${perl[@]}" "${shell[@]}" "${sql[@]}")
 [ ${#python[@]} = 0 ] || result "pyflakes of ${#python[@]} files" "$(pyflakes3 "${python[@]}" 2>&1)"
 [ ${#ruby[@]} = 0 ] || result "ruby -wc of ${#ruby[@]} files" \
 	"$(for file in "${ruby[@]}"; do ruby -wc "$file" 2>&1 >/dev/null; done)"
+[ ${#ansible[@]} = 0 ] || result "ansible-lint of the role" \
+	"$(said=$(cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --strict --nocolor -p site.yml 2>&1 </dev/null) ||
+		echo "${said:-failed}")"
 [ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
 	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all,-path,-classfile -Werror -cp /usr/share/java/postgresql.jar \
 		-d build/java "${java[@]}" 2>&1) || echo "$said")"
