@@ -5,6 +5,7 @@
 #	controller is a machine too, whose root is ROOT.controller, so it has the Ansible of that release.
 #	Prints TAP lines.  run.sh calls this in new network and mount namespaces.
 #
+# shellcheck disable=SC2016 # expanded on the machines
 set -euo pipefail
 base=$1 directory=$2
 nodes=(1 2 3)
@@ -51,8 +52,8 @@ set_accounts() {
 }
 
 as_application() {	# host, statement
-	on 2 env PGUSER="$user" PGPASSWORD="$password" PGDATABASE="$database" PGSSLMODE=verify-full PGCONNECT_TIMEOUT=10 \
-		PGSSLROOTCERT=/etc/quantadb/server.pem psql -XAtq -h "$1" -p 9432 -c "$2"
+	on 2 env PGUSER="$user" PGPASSWORD="$password" PGDATABASE="$database" PGSSLMODE=verify-full \
+		PGCONNECT_TIMEOUT=10 PGSSLROOTCERT=/etc/quantadb/server.pem psql -XAtq -h "$1" -p 9432 -c "$2"
 }
 
 rows() {	# node, options of psql...
@@ -93,9 +94,10 @@ refuse_to_begin() {
 	refuses 'quantadb_secret must be.*Each user needs a password' \
 		-e '{"quantadb_secret": "hush", "quantadb_users": [{"name": "a", "password": "hush\n"}]}'
 	refuses 'leaves out db2, db3' --limit db1
-	ip link set n1 down
+	on 1 systemctl stop ssh
+	on 9 sh -c 'rm -f /root/.ansible/cp/*'
 	refuses 'Could not reach db1, and no other machine is a member'
-	ip link set n1 up
+	on 1 systemctl start ssh
 	passed 'invalid variables, --limit and an unreachable machine do not lead to a cluster'
 }
 

@@ -65,8 +65,8 @@ limited=("${c[@]}" "${headers[@]}" "${perl[@]}" "${shell[@]}" "${sql[@]}")
 [ ${#ruby[@]} = 0 ] || result "ruby -wc of ${#ruby[@]} files" \
 	"$(for file in "${ruby[@]}"; do ruby -wc "$file" 2>&1 >/dev/null; done)"
 [ ${#ansible[@]} = 0 ] || result "ansible-lint of the role" \
-	"$(said=$(cd packaging/ansible && LC_ALL=C.UTF-8 ansible-lint --offline --strict --nocolor -p site.yml 2>&1 </dev/null) ||
-		echo "${said:-failed}")"
+	"$(said=$(cd packaging/ansible && LC_ALL=C.UTF-8 \
+		ansible-lint --offline --strict --nocolor -p site.yml 2>&1 </dev/null) || echo "${said:-failed}")"
 [ ${#java[@]} = 0 ] || result "javac of ${#java[@]} files" \
 	"$(said=$(java -m jdk.compiler/com.sun.tools.javac.Main -Xlint:all,-path,-classfile -Werror -cp /usr/share/java/postgresql.jar \
 		-d build/java "${java[@]}" 2>&1) || echo "$said")"

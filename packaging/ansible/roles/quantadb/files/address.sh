@@ -22,10 +22,11 @@ trap 'rm -r "$work"' EXIT
 install -m 644 "$from"/*.conf "$work"
 install -m 755 "$from"/*.pl "$work"
 for parameter in "INTERFACE=$interface" "PEERS=${peers#,}" "${@:3}"; do
-	if [[ ! $parameter =~ ^[A-Z_]+=[A-Za-z0-9_.,-]*$ ]] || ! grep -q "^[$]${parameter%%=*}=" "$work/keepalived.conf"; then
+	name=${parameter%%=*}
+	if [[ ! $parameter =~ ^[A-Z_]+=[A-Za-z0-9_.,-]*$ ]] || ! grep -q "^[$]$name=" "$work/keepalived.conf"; then
 		die "\"$parameter\" is not a parameter of keepalived.conf with a valid value."
 	fi
-	sed -i "s/^[$]${parameter%%=*}=.*/\$$parameter/" "$work/keepalived.conf"
+	sed -i "s/^[$]$name=.*/\$$parameter/" "$work/keepalived.conf"
 done
 ! grep -qx '[$]INTERFACE=' "$work/keepalived.conf" || die "${3#*=} is not in a subnet of this machine."
 

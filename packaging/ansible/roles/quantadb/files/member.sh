@@ -74,7 +74,7 @@ obstacle() {	# name of the cluster
 	fi
 }
 
-system_identifier() { "$bin/pg_controldata" "$data" 2>/dev/null | sed -n 's/^Database system identifier: *//p' || true; }
+system_identifier() { "$bin/pg_controldata" "$data" 2>/dev/null | grep -oP 'system identifier: *\K\d+' || true; }
 
 # The consent names the data instead of the machine, so it cannot apply to anything else in a later run.
 may_discard() {	# list of system identifiers
@@ -85,6 +85,7 @@ may_discard() {	# list of system identifiers
 
 step_survey() {	# machine, name of the cluster, version, system identifiers, address
 	local problem id='' installed others outdated=false formed=false python=false
+	local keepalived=/etc/keepalived/keepalived.conf
 	problem=$(obstacle "$2")
 	installed=$(dpkg-query -W -f '${Version}' "postgresql-$major-quantadb" 2>/dev/null) || true
 	if [ -z "$problem" ] && is_member; then
@@ -100,8 +101,8 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 	fi
 	others=$(compgen -G '/etc/postgresql/*/*/postgresql.conf' | grep -cvxF "$etc/postgresql.conf") || true
 	[ "$others" = 0 ] || problem="has a PostgreSQL server other than $major/main; see pg_lsclusters."
-	if [ -n "$5" ] && [ -s /etc/keepalived/keepalived.conf ] && ! grep -q quantadb.conf /etc/keepalived/keepalived.conf; then
-		problem="uses keepalived for something else. Remove /etc/keepalived/keepalived.conf, or unset quantadb_address."
+	if [ -n "$5" ] && [ -s $keepalived ] && ! grep -q quantadb.conf $keepalived; then
+		problem="uses keepalived for something else. Remove $keepalived, or unset quantadb_address."
 	fi
 	if [ -e "$etc/conf.d/quantadb-formed.conf" ] && [ -z "$(obstacle "$2")" ]; then formed=true; fi
 	! python3 -c 'import apt_pkg' 2>/dev/null || python=true
@@ -145,8 +146,10 @@ configure_backups() {
 
 # A parameter that waits for a restart has an error too.
 readonly errors="SELECT format('%s, line %s: %s', sourcefile, sourceline, error) FROM pg_file_settings
-	WHERE error IS NOT NULL AND coalesce(lower(name), '') NOT IN (SELECT lower(name) FROM pg_settings WHERE pending_restart)
-	UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error) FROM pg_hba_file_rules WHERE error IS NOT NULL"
+	WHERE error IS NOT NULL
+		AND coalesce(lower(name), '') NOT IN (SELECT lower(name) FROM pg_settings WHERE pending_restart)
+	UNION ALL SELECT format('pg_hba.conf, line %s: %s', line_number, error) FROM pg_hba_file_rules
+	WHERE error IS NOT NULL"
 
 step_start() {	# "backups" or nothing
 	local found
@@ -187,6 +190,7 @@ step_await() {	# machines, voters
 # ---- restarts ----
 
 is_healthy() {
+	# shellcheck disable=SC2016 # variables of jq
 	status '[.nodes[] | select(.role | IN("voter", "witness", "learner"))] as $voters
 		| [$voters[] | select(.state | IN("primary", "replica") | not) | "\(.name) is \(.state)"]
 		+ [select(.state | IN("primary", "replica") | not) | "this member is \(.state)"]
@@ -262,7 +266,8 @@ step_update() {	# version
 			SET search_path = pg_catalog;
 			SELECT format('ALTER EXTENSION %I UPDATE', name), format('SELECT %L', 'changed: updated ' || name)
 			FROM pg_available_extensions
-			WHERE name IN ('quantadb', 'quantadb_multimaster') AND installed_version <> default_version ORDER BY name
+			WHERE name IN ('quantadb', 'quantadb_multimaster') AND installed_version <> default_version
+			ORDER BY name
 			\gexec
 		END
 	done
