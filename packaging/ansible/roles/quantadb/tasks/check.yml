@@ -33,4 +33,4 @@
         {{ '' not in quantadb_names }}
       Each user needs a password without a line break.: >-
         {{ quantadb_users | map(attribute='password', default='') | map('default', '', true) | map('string')
-           | reject('regex', '^.+(?![\s\S])') | list == [] }}
+           | reject('regex', '^[^\r\n]+(?![\s\S])') | list == [] }}
