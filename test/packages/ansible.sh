@@ -126,11 +126,14 @@ create() {
 restore() {
 	local primary segment
 	primary=$(status 2 'primary[2:]')
-	segment=$(ask "$primary" 'SELECT pg_walfile_name(pg_switch_wal())')
-	await t ask "$primary" "SELECT pg_stat_file('pg_wal/archive_status/$segment.done', true) IS DISTINCT FROM NULL"
+	segment=$(ask "$primary" "SELECT pg_walfile_name(pg_create_restore_point('end'))")
+	ask "$primary" 'SELECT pg_switch_wal()' >/dev/null
+	await t ask "$primary" "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver"
 	on 3 runuser -u postgres -- sh -ec "quantadb-backup restore /var/tmp/restored
+		touch /var/tmp/restored/postgresql.conf
+		echo 'local all all peer' >/var/tmp/restored/pg_hba.conf
 		/usr/lib/postgresql/$major/bin/pg_ctl start -D /var/tmp/restored -l /var/tmp/restored.log \
-			-o '-p 5440 -c shared_preload_libraries= -c archive_mode=off -c listen_addresses='" >&2
+			-o '-p 5440 -c listen_addresses='" >&2
 	expect "$stored" rows 3 -p 5440
 	on 3 runuser -u postgres -- "/usr/lib/postgresql/$major/bin/pg_ctl" stop -D /var/tmp/restored >&2
 	passed 'the backup restores all rows'

@@ -70,5 +70,5 @@
 
 - name: Work on the primary
   ansible.builtin.import_tasks: primary.yml
-  delegate_to: "{{ quantadb_state.stdout | default('') | regex_findall('primary: ([^ \r\n]+)') | join }}"
+  delegate_to: "{{ quantadb_state.stdout | default('') | regex_findall('primary: ([^ \r\n]+)') | join or inventory_hostname }}"
   run_once: true  # noqa: run-once
