@@ -10,6 +10,7 @@
   loop: "{{ quantadb_machines }}"
   run_once: true  # noqa: run-once
   ignore_unreachable: true
+  ignore_errors: true  # Otherwise run_once ends the play even at an ignored unreachable machine.
   check_mode: false
   changed_when: false
   register: quantadb_answers
