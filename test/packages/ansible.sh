@@ -47,7 +47,8 @@ set_variables() {	# JSON is on standard input
 
 set_accounts() {
 	jq -n --arg user "$user" --arg database "$database" --arg password "$password" \
-		'{quantadb_users: [{name: $user, password: $password}], quantadb_databases: [{name: $database, owner: $user}]}' |
+		'{quantadb_users: [{name: $user, password: $password}],
+		  quantadb_databases: [{name: $database, owner: $user}]}' |
 		set_variables
 }
 

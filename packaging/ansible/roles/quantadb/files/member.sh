@@ -22,7 +22,7 @@ case $major/$release in
 *) die 'Set quantadb_postgresql to the major version of PostgreSQL.' ;;
 esac
 bin=/usr/lib/postgresql/$major/bin etc=/etc/postgresql/$major/main data=/var/lib/postgresql/$major/main
-settings=$etc/conf.d/quantadb-ansible.conf
+settings=$etc/conf.d/quantadb-ansible.conf formed_file=$etc/conf.d/quantadb-formed.conf
 [ ! -e "$etc/postgresql.conf" ] || data=$(pg_conftool -s "$major" main show data_directory)
 
 as_postgres() { runuser -u postgres -- "$@"; }
@@ -104,7 +104,7 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 	if [ -n "$5" ] && [ -s $keepalived ] && ! grep -q quantadb.conf $keepalived; then
 		problem="uses keepalived for something else. Remove $keepalived, or unset quantadb_address."
 	fi
-	if [ -e "$etc/conf.d/quantadb-formed.conf" ] && [ -z "$(obstacle "$2")" ]; then formed=true; fi
+	if [ -e "$formed_file" ] && [ -e "$etc/postgresql.conf" ] && [ -z "$(obstacle "$2")" ]; then formed=true; fi
 	! python3 -c 'import apt_pkg' 2>/dev/null || python=true
 	printf '{"name": "%s", "release": "%s", "major": "%s", "python": %s, ' "$1" "$release" "$major" $python
 	printf '"cluster_id": "%s", "formed": %s, "outdated": %s, "problem": "%s", ' "$id" $formed $outdated "$problem"
@@ -120,6 +120,9 @@ step_create() {	# name of the cluster, system identifiers, options of initdb...
 		echo "changed: deleted $data"
 	fi
 	if [ ! -e "$etc/postgresql.conf" ]; then
+		# pg_dropcluster leaves these, and they would make the server join its former cluster.
+		rm -f "$settings" "$formed_file" "$etc/conf.d/backup.conf"
+
 		# If the run ends here, the next one can see that the running server is empty.
 		pg_createcluster --start --port 5432 "$major" main -- "${@:3}"
 		echo 'changed: created the server'
@@ -276,7 +279,8 @@ step_update() {	# version
 has_backup() {
 	local state
 	state=$(ask "SELECT CASE WHEN last_success IS NULL AND current_setting('quantadb.backup_interval') <> '0'
-		THEN 'there is no backup yet: ' || coalesce(error, 'it is still running') END FROM quantadb_backups") || return 1
+		THEN 'there is no backup yet: ' || coalesce(error, 'it is still running') END
+		FROM quantadb_backups") || return 1
 	echo "$state"
 	[ -z "$state" ]
 }
