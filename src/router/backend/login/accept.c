@@ -19,6 +19,8 @@
 #include "router/backend/login/login.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -230,12 +232,34 @@ is_valid_for_caller(const QdbRouteHello *hello)
 		hello->client_certificate.length == 0 && !(hello->resumes && am_walsender);
 }
 
+static void
+set_tcp_default(const Port *port, int option, int configured, int value)
+{
+	if (configured == 0 && setsockopt(port->sock, IPPROTO_TCP, option, &value, sizeof(value)) != 0)
+		ereport(LOG, (errmsg("[router] could not set the TCP keepalives of a routed session: %m")));
+}
+
+/*
+ * The clients of a lost router reconnect at once, and would wait two hours for the locks of their own abandoned
+ * transactions.  TCP_USER_TIMEOUT is left to the user, because it also ends a client that is slow to read.
+ */
+static void
+shorten_keepalives(const Port *port)
+{
+	if (port->laddr.addr.ss_family == AF_UNIX)
+		return;
+	set_tcp_default(port, TCP_KEEPIDLE, port->keepalives_idle, 10);
+	set_tcp_default(port, TCP_KEEPINTVL, port->keepalives_interval, 2);
+	set_tcp_default(port, TCP_KEEPCNT, port->keepalives_count, 5);
+}
+
 void
 qdb_accept_router(Port *port)
 {
 	static QdbNote note;
 	const QdbRouteHello *hello = &note.hello;
 
+	shorten_keepalives(port);
 	qdb_shake_hands(port);
 	if (qdb_next_message_is(QDB_EARLY_NOTE))
 	{
