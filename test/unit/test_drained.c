@@ -69,6 +69,31 @@ a_drain_needs_the_level_and_survives_a_snapshot(void)
 	APPLY(QDB_NO_MEMBER);
 }
 
+/* Level 5 was in use before drains.  Its bytes are those of level 4, except for the number itself. */
+static void
+a_snapshot_of_level_5_has_no_drains(void)
+{
+	static uint8_t old[QDB_STATE_MAX_BYTES];
+	size_t		length;
+	size_t		at = 0;
+
+	begin();
+	s.level = 3;
+	length = round_trip_state();
+	memcpy(old, bytes, length);
+	s.level = 4;
+	length = round_trip_state();
+	while (old[at] == bytes[at])
+		at++;
+	memcpy(old, bytes, length);
+	old[at] = 5;
+	CHECK(qdb_state_decode(old, length, &decoded) && decoded.level == 5 && decoded.nmembers == 3);
+	s.level = 5;
+	CHECK(round_trip_state() == length && memcmp(old, bytes, length) == 0);
+	drain(2, true);
+	APPLY(QDB_OLD_MEMBERS);
+}
+
 static void
 what_cannot_work_is_refused(void)
 {
@@ -199,6 +224,7 @@ a_heartbeat_carries_what_remains(void)
 
 static const Test tests[] = {
 	TEST(a_drain_needs_the_level_and_survives_a_snapshot),
+	TEST(a_snapshot_of_level_5_has_no_drains),
 	TEST(what_cannot_work_is_refused),
 	TEST(a_drained_node_wins_only_against_a_faulty_one),
 	TEST(failed_switchovers_alternate_and_slow_down),

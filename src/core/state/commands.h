@@ -99,4 +99,4 @@ COMMAND(UPGRADE_ABORT, qdb_apply_upgrade_abort, 3)
 /* overlap.h */
 COMMAND(OPERATION, qdb_apply_operation, 4)
 /* member.id; flag: drain it, else end its drain */
-COMMAND(DRAIN, qdb_apply_drain, 5)
+COMMAND(DRAIN, qdb_apply_drain, 6)

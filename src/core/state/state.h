@@ -88,7 +88,7 @@ typedef struct QdbMember
 	char		region[QDB_NAME_SIZE];	/* or empty; set only by MEMBER_REGION */
 	uint8_t		swap_part;		/* QdbSwapPart */
 	bool		stays_replica;	/* it had no vote when its region had them */
-	int64_t		drained_us;		/* Unix time of its drain, or 0; from level 5 on */
+	int64_t		drained_us;		/* Unix time of its drain, or 0; from level 6 on */
 
 	/*
 	 * The public keys that speak for it: the current one, and while a new one
@@ -392,7 +392,7 @@ typedef enum QdbResult
 	QDB_RECLONING,
 	QDB_ADOPTING,
 	QDB_DISSOLVING,
-	QDB_DRAINED,				/* cannot occur below level 5 */
+	QDB_DRAINED,				/* cannot occur below level 6 */
 	QDB_NRESULTS
 } QdbResult;
 

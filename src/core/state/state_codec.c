@@ -457,7 +457,7 @@ walk_later(QdbWalker *w, QdbState *s)
 	}
 	if (level >= 4)
 		walk_operation_records(w, &s->operations);
-	for (uint32_t i = 0; level >= 5 && i < s->nmembers && i < QDB_MAX_MEMBERS; i++)
+	for (uint32_t i = 0; level >= 6 && i < s->nmembers && i < QDB_MAX_MEMBERS; i++)
 		qdb_walk_i64(w, &s->members[i].drained_us);
 }
 
