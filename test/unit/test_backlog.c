@@ -134,6 +134,33 @@ the_best_successor_counts(void)
 	CHECK(qdb_estimate_failover(&view).failover_us > 3600 * SECOND);
 }
 
+static bool
+both_name(uint64_t successor)
+{
+	QdbRehearsal rehearsal;
+
+	qdb_rehearse(&s, nodes, 3, 3, &rehearsal);
+	return rehearsal.chosen == successor && qdb_estimate_failover(&view).successor == successor;
+}
+
+static void
+a_drained_node_is_the_last_resort(void)
+{
+	begin(3);
+	s.members[1].drained_us = 1;
+	CHECK(both_name(3));
+	nodes[2].pace.replayed = END - 64 * MB;
+	CHECK(both_name(3) && qdb_estimate_failover(&view).backlog_bytes == 64 * MB);
+	nodes[2].pace.replayed--;
+	CHECK(both_name(2));
+	nodes[2].pace.replayed = END;
+	nodes[2].why_not = "its disk is full";
+	CHECK(both_name(2));
+	nodes[2].why_not = "";
+	s.members[2].drained_us = 1;
+	CHECK(both_name(2));
+}
+
 static void
 some_nodes_are_no_successors(void)
 {
@@ -328,6 +355,7 @@ static const Test tests[] = {
 	TEST(a_stall_counts_while_it_lasts),
 	TEST(a_pause_or_half_a_record_is_no_stall),
 	TEST(the_best_successor_counts),
+	TEST(a_drained_node_is_the_last_resort),
 	TEST(some_nodes_are_no_successors),
 	TEST(the_backlog_ends_with_the_wal_that_survives),
 	TEST(there_may_be_no_estimate),

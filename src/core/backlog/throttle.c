@@ -45,7 +45,7 @@ note_progress(QdbThrottle *throttle, const QdbSuccessors *view)
 	{
 		const QdbRehearsalNode *node = &view->nodes[i];
 
-		if (!qdb_can_succeed(view, node))
+		if (!qdb_is_contender(view, node))
 			continue;
 		seen[n++] = (QdbAck) {node->member, node->pace.replayed};
 		for (const QdbAck *old = throttle->seen; old < throttle->seen + throttle->nseen; old++)

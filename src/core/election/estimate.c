@@ -15,6 +15,9 @@
 /* Far more than anyone waits, and far from an overflow. */
 #define LONGEST_US		1e15
 
+/* To spare a drained node, writes wait for the replay of at most this much WAL. */
+#define SPARING_BYTES	(64 * 1024 * 1024)
+
 QdbSuccessors
 qdb_view_successors(const QdbState *state, const QdbRehearsalNode *nodes, size_t n)
 {
@@ -62,6 +65,34 @@ qdb_can_succeed(const QdbSuccessors *view, const QdbRehearsalNode *node)
 
 	return qdb_survives(view, node) && node->why_not[0] == '\0' && node->wal_end != 0 &&
 		member->priority > 0 && qdb_is_data_voter(member);
+}
+
+bool
+qdb_can_spare_drained(uint64_t replayed, uint64_t end)
+{
+	return replayed == 0 || end <= replayed + SPARING_BYTES;
+}
+
+static bool
+is_drained(const QdbSuccessors *view, const QdbRehearsalNode *node)
+{
+	return qdb_member_by_id(view->state, node->member)->drained_us != 0;
+}
+
+bool
+qdb_is_contender(const QdbSuccessors *view, const QdbRehearsalNode *node)
+{
+	if (!qdb_can_succeed(view, node))
+		return false;
+	for (size_t i = 0; is_drained(view, node) && i < view->n; i++)
+	{
+		const QdbRehearsalNode *other = &view->nodes[i];
+
+		if (qdb_can_succeed(view, other) && !is_drained(view, other) &&
+			qdb_can_spare_drained(other->pace.replayed, other->wal_end))
+			return false;
+	}
+	return true;
 }
 
 uint64_t
@@ -117,7 +148,7 @@ qdb_estimate_failover(const QdbSuccessors *view)
 		const QdbRehearsalNode *node = &view->nodes[i];
 		int64_t		us = qdb_detection_us(view->state) + qdb_replay_time_us(&node->pace, end);
 
-		if (!qdb_can_succeed(view, node))
+		if (!qdb_is_contender(view, node))
 			continue;
 
 		/* A member of 0.4.0 may be the best one. */

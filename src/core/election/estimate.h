@@ -54,6 +54,12 @@ extern bool qdb_majority_survives(const QdbSuccessors *view);
 /* Could it then be elected? */
 extern bool qdb_can_succeed(const QdbSuccessors *view, const QdbRehearsalNode *node);
 
+/* Is a node near enough to the end of its WAL to be elected in place of a drained one?  "replayed" is 0 if unknown. */
+extern bool qdb_can_spare_drained(uint64_t replayed, uint64_t end);
+
+/* Is it a successor that an election would not pass over because of a drain? */
+extern bool qdb_is_contender(const QdbSuccessors *view, const QdbRehearsalNode *node);
+
 /* The position up to which the winner of an election would have to replay. */
 extern uint64_t qdb_surviving_end(const QdbSuccessors *view);
 

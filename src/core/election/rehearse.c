@@ -29,8 +29,6 @@ is_better(const QdbState *state, const QdbRehearsalNode *a, const QdbRehearsalNo
 	const QdbMember *ma = qdb_member_by_id(state, a->member);
 	const QdbMember *mb = qdb_member_by_id(state, b->member);
 
-	if ((ma->drained_us != 0) != (mb->drained_us != 0))
-		return mb->drained_us != 0;
 	if (is_behind(a, b) || is_behind(b, a))
 		return is_behind(b, a);
 	if (a->wal_end != b->wal_end)
@@ -46,7 +44,7 @@ choose(const QdbSuccessors *view)
 	const QdbRehearsalNode *best = NULL;
 
 	for (const QdbRehearsalNode *node = view->nodes; node < view->nodes + view->n; node++)
-		if (qdb_can_succeed(view, node) && (best == NULL || is_better(view->state, node, best)))
+		if (qdb_is_contender(view, node) && (best == NULL || is_better(view->state, node, best)))
 			best = node;
 	return qdb_majority_survives(view) ? best : NULL;
 }

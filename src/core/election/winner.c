@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "core/election/estimate.h"
 #include "core/election/progress.h"
 #include "core/rules.h"
 #include "core/sleep/history.h"
@@ -16,9 +17,6 @@
 #define WAIT_FOR_REPORTS_US		100000
 #define WAIT_FOR_WANTED_MS		1000
 #define WAIT_FOR_SLEEPER_MS		5000
-
-/* To spare a drained node, writes wait for the replay of at most this much WAL. */
-#define SPARING_BYTES			(64 * 1024 * 1024)
 
 /* It had the seat before this epoch, in this boot, and did not open. */
 static bool
@@ -63,7 +61,7 @@ has_undrained_choice(const Scene *scene)
 		const QdbPeerView *peer = qdb_peer_in(scene->view, report->member);
 
 		if (qdb_may_hold_seat(scene->state, report->member) && !is_drained(scene, report->member) &&
-			is_fit(scene, report->member) && (peer->replayed == 0 || report->end_lsn <= peer->replayed + SPARING_BYTES))
+			is_fit(scene, report->member) && qdb_can_spare_drained(peer->replayed, report->end_lsn))
 			return true;
 	}
 	return false;
