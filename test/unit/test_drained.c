@@ -167,6 +167,28 @@ a_drained_node_wins_only_against_a_faulty_one(void)
 	CHECK(winner() == 2);
 }
 
+static void
+a_drain_costs_no_asynchronous_commit(void)
+{
+	begin();
+	s.settings.async = true;
+	s.settings.max_lag_bytes = 1000000;
+	drain(1, true);
+	APPLY(QDB_OK);
+	v.peers[0].wal_end = 0x3000;
+	open_epoch();
+	for (uint64_t member = 1; member <= 3; member++)
+	{
+		report(member, 1, member == 1 ? 0x3000 : 0x2000);
+		APPLY(QDB_OK);
+	}
+	CHECK(qdb_failover_decide(&s, &v).kind == QDB_ACT_DONATE);
+
+	/* The time for the transfer is over. */
+	v.epoch_seen_us -= s.settings.open_ms * INT64_C(1000) * 3 / 4;
+	CHECK(winner() == 1);
+}
+
 /* Returns the target of a switchover that is planned after this time, and lets it fail. */
 static uint64_t
 attempt(int64_t after_us)
@@ -227,6 +249,7 @@ static const Test tests[] = {
 	TEST(a_snapshot_of_level_5_has_no_drains),
 	TEST(what_cannot_work_is_refused),
 	TEST(a_drained_node_wins_only_against_a_faulty_one),
+	TEST(a_drain_costs_no_asynchronous_commit),
 	TEST(failed_switchovers_alternate_and_slow_down),
 	TEST(a_heartbeat_carries_what_remains),
 };

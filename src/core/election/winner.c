@@ -316,6 +316,10 @@ qdb_rule_seat(Scene *scene, QdbAction *action)
 	{
 		if (majority_has_reported(state) && donate(scene, action))
 			return true;
+
+		/* Under async, the WAL that could not be fetched can have acknowledged commits. */
+		if (qdb_is_async(state) && is_drained(scene, greatest->member))
+			found = false;
 	}
 	scene->best_only = false;
 	if (!found && !qdb_choose_seat(state, may_win, scene, &action->grant, why, sizeof(why)))
