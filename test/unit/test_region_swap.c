@@ -162,6 +162,9 @@ a_swap_is_refused(void)
 	CHECK(is_refused("b", "128 MB behind"));
 	view.peers[3].connected = false;
 	CHECK(is_refused("b", "unreachable"));
+	member(4)->drained_us = member(5)->drained_us = member(6)->drained_us = 1;
+	CHECK(is_refused("b", "can become primary"));
+	member(4)->drained_us = member(5)->drained_us = member(6)->drained_us = 0;
 	member(4)->priority = member(5)->priority = member(6)->priority = 0;
 	CHECK(is_refused("b", "can become primary"));
 	member(6)->router = true;

@@ -144,12 +144,12 @@ qdb_plan_swap(const QdbState *state, const char *region, uint8_t *parts, char *w
 	{
 		const QdbMember *member = &state->members[i];
 
-		if (is_in(member, region) && !member->witness && member->priority > 0 &&
+		if (is_in(member, region) && !member->witness && member->priority > 0 && member->drained_us == 0 &&
 			(parts[i] == QDB_SWAP_GAINS || member->role == QDB_ROLE_VOTER))
 			return QDB_OK;
 	}
 	snprintf(why, QDB_REASON_SIZE, "no node of region \"%s\" can become primary", region);
-	return refuse(QDB_PRIORITY_ZERO, hint, "Set quantadb.priority above 0 on a data node of that region, and reload the configuration.");
+	return refuse(QDB_PRIORITY_ZERO, hint, "Undrain a data node of that region, or set its quantadb.priority above 0.");
 }
 
 bool
