@@ -268,6 +268,22 @@ commits_early(const PlannedStmt *pstmt, const char *text)
 }
 
 static void
+run_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
+			ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
+{
+	depth++;
+	PG_TRY();
+	{
+		next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
+	}
+	PG_FINALLY();
+	{
+		depth--;
+	}
+	PG_END_TRY();
+}
+
+static void
 process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
@@ -283,16 +299,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	qdb_supply_before_utility(pstmt->utilityStmt);
 	if (kind == T_PrepareStmt && !read_only_tree)
 		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
-	depth++;
-	PG_TRY();
-	{
-		next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
-	}
-	PG_FINALLY();
-	{
-		depth--;
-	}
-	PG_END_TRY();
+	run_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(kind, pstmt, text);
 	if (qdb_session_splits)
