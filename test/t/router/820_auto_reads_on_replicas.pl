@@ -53,6 +53,13 @@ $s->sql('RESET ROLE');
 like(read_there('SELECT current_user'), qr/D:postgres /, 'and so does RESET');
 is($s->{reported}{default_transaction_read_only}, 'off', 'reported parameters are those of the primary');
 
+for my $i (2, 3)
+{
+	$c->sql($i, $_) for 'ALTER SYSTEM SET bytea_output = escape', 'SELECT pg_reload_conf()';
+	$c->sql_becomes($i, 'SHOW bytea_output', 'escape', "n$i has another default");
+}
+like(read_there(q{SELECT 'a'::bytea}), qr/D:\\x61 /, 'which the session does not get');
+
 $s->put(extended('a', 'SELECT 7'))->answer;
 is($s->sql('EXECUTE a'), 7, 'the primary gets a statement');
 $s->put(message('C', "Sa\0") . sync)->answer;

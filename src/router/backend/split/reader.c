@@ -32,6 +32,7 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+#include "utils/timestamp.h"
 
 #include "base/router_pool.h"
 #include "core/router/replica_functions.h"
@@ -42,6 +43,7 @@ bool		qdb_is_reader = false;
 
 static bool calls_user_code = false;	/* in this request */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
+static TimestampTz first_reload = 0;
 
 /* This error is routine, so it is logged like a message of level DEBUG1. */
 pg_noreturn static void
@@ -118,6 +120,7 @@ void
 qdb_become_reader(void)
 {
 	qdb_is_reader = true;
+	first_reload = PgReloadTime;
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
@@ -315,9 +318,9 @@ describe_block(QdbReading *reading)
 }
 
 /*
- * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload can
- * replace the level "session" of the configuration with "eventual".  The router cannot order a read on a timeline
- * that it does not know yet.
+ * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload
+ * replaces the session's defaults, such as TimeZone, with those of this server.  The router cannot order a read on a
+ * timeline that it does not know yet.
  */
 void
 qdb_report_reading(char status, TimeLineID timeline)
@@ -328,7 +331,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 	calls_user_code = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
-	if (qdb_move_prepares_statements() || qdb_read_consistency == QDB_READ_EVENTUAL)
+	if (qdb_move_prepares_statements() || PgReloadTime != first_reload)
 		exit_silently();
 	memset(reading, 0, sizeof(*reading));
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
