@@ -9,7 +9,7 @@ use Test::More;
 my $c = QuantaCluster->new_cluster(n => 3,
 	conf => "autovacuum = off\nquantadb.router_timeout = 2min\nquantadb.router_replay_window = 1min");
 $c->await_routers;
-$c->sql(1, 'CREATE TABLE t (x int); CREATE TABLE fixed AS SELECT 1 AS x');
+$c->sql(1, 'CREATE TABLE t (x int); CREATE TABLE late (x int); CREATE TABLE fixed AS SELECT 1 AS x');
 my $s = QuantaAuto->new($c, 2, 'read_consistency=session');
 my $marks = 0;
 
@@ -27,8 +27,15 @@ sub set_pool_size
 	return $c->sql(2, 'SELECT pg_reload_conf()');
 }
 
-read_there($s);
+my $hasty = QuantaAuto->new($c, 2);
+read_there($_) for $s, $hasty;
+$hasty->sql('SET statement_timeout = 800');
 $c->sql($_, 'SELECT pg_wal_replay_pause()') for 2, 3;
+$c->sql(1, 'INSERT INTO late VALUES (7)');
+
+# A stalled machine can exceed this timeout on any server.
+$c->wait_for(sub { $hasty->ask('TABLE late') =~ /D:7 / }, 90, 'a read leaves a replica before its statement_timeout');
+undef $hasty;
 $s->sql('INSERT INTO t VALUES (1)');
 is($s->sql('TABLE t'), 1, 'a read leaves a stalled replica');
 $c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;

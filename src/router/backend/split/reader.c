@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "server/settings.h"
 #include "storage/ipc.h"
+#include "storage/proc.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
@@ -127,10 +128,17 @@ qdb_become_reader(void)
 	RegisterXactCallback(on_transaction, NULL);
 }
 
-/* Called in a transaction, after the session's settings have been applied. */
+/*
+ * Called in a transaction, after the session's settings have been applied.  The client would get the error of
+ * statement_timeout, so a wait for replay must fail well before that.
+ */
 void
 qdb_choose_read_level(void)
 {
+	int			patience_ms = StatementTimeout / 4 + 1;
+
+	if (StatementTimeout > 0 && (qdb_read_timeout_ms == 0 || qdb_read_timeout_ms > patience_ms))
+		SetConfigOption("quantadb.read_timeout", psprintf("%d", patience_ms), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
 }
