@@ -47,6 +47,7 @@ for my $i (2, 3)
 	$c->start($i);
 	$c->wait_complete;
 }
+$c->await_routers(2);
 is($s->ask('INSERT INTO t VALUES (2)') . $s->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I',
 	'a block survives its replica');
 
