@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "server/settings.h"
 #include "storage/ipc.h"
+#include "storage/proc.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
@@ -32,6 +33,7 @@
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+#include "utils/timestamp.h"
 
 #include "base/router_pool.h"
 #include "core/router/replica_functions.h"
@@ -42,6 +44,7 @@ bool		qdb_is_reader = false;
 
 static bool calls_user_code = false;	/* in this request */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
+static TimestampTz first_reload = 0;
 
 /* This error is routine, so it is logged like a message of level DEBUG1. */
 pg_noreturn static void
@@ -118,16 +121,24 @@ void
 qdb_become_reader(void)
 {
 	qdb_is_reader = true;
+	first_reload = PgReloadTime;
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
 	RegisterXactCallback(on_transaction, NULL);
 }
 
-/* Called in a transaction, after the session's settings have been applied. */
+/*
+ * Called in a transaction, after the session's settings have been applied.  The client would get the error of
+ * statement_timeout, so a wait for replay must fail well before that.
+ */
 void
 qdb_choose_read_level(void)
 {
+	int			patience_ms = StatementTimeout / 4 + 1;
+
+	if (StatementTimeout > 0 && (qdb_read_timeout_ms == 0 || qdb_read_timeout_ms > patience_ms))
+		SetConfigOption("quantadb.read_timeout", psprintf("%d", patience_ms), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
 }
@@ -315,9 +326,9 @@ describe_block(QdbReading *reading)
 }
 
 /*
- * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload can
- * replace the level "session" of the configuration with "eventual".  The router cannot order a read on a timeline
- * that it does not know yet.
+ * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload
+ * replaces the session's defaults, such as TimeZone, with those of this server.  The router cannot order a read on a
+ * timeline that it does not know yet.
  */
 void
 qdb_report_reading(char status, TimeLineID timeline)
@@ -328,7 +339,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 	calls_user_code = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
-	if (qdb_move_prepares_statements() || qdb_read_consistency == QDB_READ_EVENTUAL)
+	if (qdb_move_prepares_statements() || PgReloadTime != first_reload)
 		exit_silently();
 	memset(reading, 0, sizeof(*reading));
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
