@@ -74,6 +74,14 @@ relax() {
 	await '|' ask 2 "SELECT quantadb_set('failover_timeout', '6s'), quantadb_set('lease_duration', '4s')"
 }
 
+creates_cluster() {	# options of ansible-playbook...
+	local relaxing
+	relax &
+	relaxing=$!
+	succeeds "$@"
+	wait $relaxing
+}
+
 prepare_controller() {
 	base=$base.controller boot 9
 	tar -c -C packaging ansible | on 9 tar -x -C /srv
@@ -103,11 +111,10 @@ refuse_to_begin() {
 }
 
 create() {
-	local n relaxing
-	relax &
-	relaxing=$!
-	succeeds
-	wait $relaxing
+	local n
+	creates_cluster
+	first_cluster=$(status 2 cluster_id)
+	first_backup=$(jq '{quantadb_backup}' "$directory/vars.json")
 	fill
 	has_rows 1 2 3
 	await 1000 as_application 10.0.0.100 'SELECT count(*) FROM t'
@@ -188,7 +195,7 @@ lose_first_machine() {
 
 # The run is killed between the creation of the servers and that of the cluster.
 begin_again() {
-	local n relaxing
+	local n
 	for n in 1 2 3 4; do on "$n" systemctl stop keepalived; done
 	on 4 systemctl stop "postgresql@$major-main"
 	on 9 sed -i '/^    db4:/d' /srv/ansible/inventory.yml
@@ -204,10 +211,7 @@ begin_again() {
 	await 1 grep -c 'Write the settings' "$output"
 	on 9 sh -c 'kill -KILL -$(cat /run/playbook)'
 	wait $! || true
-	relax &
-	relaxing=$!
-	succeeds
-	wait $relaxing
+	creates_cluster
 	expect old status 2 cluster
 	fill
 	passed 'a run that was killed can be repeated'
@@ -249,6 +253,18 @@ lose_all_data() {
 	passed 'missing data directories lead to no empty cluster, and one lost directory is replaced'
 }
 
+keep_only_backups() {
+	local n
+	for n in "${nodes[@]}"; do on "$n" pg_dropcluster --stop "$major" main >&2; done
+	jq '.quantadb_cluster_name = "shop"' <<<"$first_backup" | set_variables
+	fails "the store has backups of cluster $first_cluster"
+	for n in "${nodes[@]}"; do
+		on "$n" test ! -e "/etc/postgresql/$major/main/conf.d/quantadb-ansible.conf" || die "db$n was configured"
+	done
+	creates_cluster -e "quantadb_replace_cluster=$first_cluster"
+	passed 'empty machines replace a cluster that has backups only with consent'
+}
+
 version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)
 begin_machines
 install -d -m 1777 "$directory/store"
@@ -262,3 +278,4 @@ lose_first_machine
 begin_again
 upgrade
 lose_all_data
+keep_only_backups

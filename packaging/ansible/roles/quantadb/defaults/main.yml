@@ -20,4 +20,5 @@ quantadb_address: ""
 quantadb_address_parameters: {}
 quantadb_update_extension: true
 quantadb_discard_data: ""
+quantadb_replace_cluster: ""
 quantadb_timeout: 600

@@ -33,6 +33,9 @@ has_directory() { [ -n "$(ls -A "$data/" 2>/dev/null)" ]; }
 has_pending() { [ "$(ask 'SELECT bool_or(pending_restart) FROM pg_settings')" = t ]; }
 status() { curl -sf --noproxy '*' -m 10 http://127.0.0.1:8432/cluster/status | jq -er "$@"; }
 
+# The command would wait for ever for a store that does not answer.
+list_backups() { as_postgres timeout "$timeout" "$bin/quantadb-backup" list </dev/null; }
+
 # Has a package replaced the library since the server started?
 runs_old_library() {
 	is_running && grep -q '/quantadb\.so.* (deleted)$' "/proc/$(head -n 1 "$data/postmaster.pid")/maps"
@@ -134,6 +137,16 @@ step_create() {	# name of the cluster, system identifiers, options of initdb...
 		rm "$data"/{postgresql,pg_hba,pg_ident}.conf
 		echo 'changed: created the data directory'
 	fi
+}
+
+# If all machines are new, only the store shows that the cluster has existed.  The backups of an empty
+# successor would be the ones that a restore chooses.
+step_store() {	# ID of a cluster that may be replaced
+	local last
+	last=$(list_backups | sed -n 's|.*/||p' | tail -n 1)
+	[ -z "$last" ] || [ "$last" = "$1" ] ||
+		die "No machine is a member, but the store has backups of cluster $last. Restore them, or correct the" \
+			"inventory. To create an empty cluster instead, add -e quantadb_replace_cluster=$last."
 }
 
 # ---- configuration ----
@@ -287,7 +300,7 @@ has_backup() {
 
 step_backup() {
 	# This fails at once if the store cannot be read.
-	as_postgres "$bin/quantadb-backup" list >/dev/null
+	list_backups >/dev/null
 	wait_until "$timeout" has_backup
 }
 

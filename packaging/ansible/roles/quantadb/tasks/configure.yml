@@ -37,6 +37,12 @@
   no_log: true
   when: quantadb_backup | length > 0
 
+- name: Refuse to replace a cluster that has backups
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} store {{ quantadb_replace_cluster | string | quote }}"
+  when: quantadb_backup | length > 0 and quantadb_cluster_ids | length == 0
+  changed_when: false
+
 - name: Write pg_hba.conf
   ansible.builtin.template:
     src: pg_hba.conf.j2
