@@ -248,6 +248,9 @@ lose_all_data() {
 	done
 	refuses 'The cluster has existed'
 	for n in 2 3; do on "$n" mv /srv/unmounted "/var/lib/postgresql/$major/main"; done
+	on 1 tee /etc/fstab <<<'/dev/vdb /var/lib/postgresql ext4 noauto 0 0' >/dev/null
+	refuses 'db1 has not mounted /var/lib/postgresql'
+	on 1 truncate -s 0 /etc/fstab
 	succeeds
 	has_rows 1 2 3
 	passed 'missing data directories lead to no empty cluster, and one lost directory is replaced'

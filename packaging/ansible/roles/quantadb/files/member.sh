@@ -77,6 +77,14 @@ obstacle() {	# name of the cluster
 	fi
 }
 
+# Prints a volume for the data directory that is in /etc/fstab, but not mounted.
+missing_volume() {
+	local target
+	while read -r target; do
+		if [[ $(realpath -m "$data")/ == "$target"/* ]] && ! mountpoint -q "$target"; then echo "$target"; return; fi
+	done < <(findmnt --fstab -ln -o TARGET)
+}
+
 system_identifier() { "$bin/pg_controldata" "$data" 2>/dev/null | grep -oP 'system identifier: *\K\d+' || true; }
 
 # The consent names the data instead of the machine, so it cannot apply to anything else in a later run.
@@ -87,7 +95,7 @@ may_discard() {	# list of system identifiers
 }
 
 step_survey() {	# machine, name of the cluster, version, system identifiers, address
-	local problem id='' installed others outdated=false formed=false python=false
+	local problem id='' installed others volume outdated=false formed=false python=false
 	local keepalived=/etc/keepalived/keepalived.conf
 	problem=$(obstacle "$2")
 	installed=$(dpkg-query -W -f '${Version}' "postgresql-$major-quantadb" 2>/dev/null) || true
@@ -104,6 +112,8 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 	fi
 	others=$(compgen -G '/etc/postgresql/*/*/postgresql.conf' | grep -cvxF "$etc/postgresql.conf") || true
 	[ "$others" = 0 ] || problem="has a PostgreSQL server other than $major/main; see pg_lsclusters."
+	volume=$(missing_volume)
+	[ -z "$volume" ] || problem="has not mounted $volume, which may have data. Mount it, or remove it from /etc/fstab."
 	if [ -n "$5" ] && [ -s $keepalived ] && ! grep -q quantadb.conf $keepalived; then
 		problem="uses keepalived for something else. Remove $keepalived, or unset quantadb_address."
 	fi
