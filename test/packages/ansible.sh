@@ -102,6 +102,7 @@ prepare_controller() {
 refuse_to_begin() {
 	refuses 'quantadb_secret must be.*Each user needs a password' \
 		-e '{"quantadb_secret": "hush", "quantadb_users": [{"name": "a", "password": "hush\n"}]}'
+	refuses 'quantadb_settings must not' -e '{"quantadb_settings": {"data_directory": "/srv/data"}}'
 	refuses 'leaves out db2, db3' --limit db1
 	on 1 systemctl stop ssh
 	on 9 sh -c 'rm -f /root/.ansible/cp/*'

@@ -18,6 +18,8 @@ quantadb_voters: >-
 quantadb_layout: "{{ [quantadb_hosts, quantadb_voters] | to_json(sort_keys=true) | hash('sha1') }}"
 
 quantadb_reserved_settings:
+  - data_directory
+  - hba_file
   - port
   - listen_addresses
   - shared_preload_libraries
