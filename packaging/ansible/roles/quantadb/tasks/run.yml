@@ -31,14 +31,12 @@
     quantadb_due: "{{ quantadb_outdated | select('in', ansible_play_batch) | list }}"
     quantadb_last: "{{ hostvars[ansible_play_batch[0]].quantadb_state.stdout | regex_findall('primary: ([^ \r\n]+)') }}"
 
-# The cluster restarts all members that need it, so the machines after the first find nothing to do.
+# A single task would go on with the next machine after a failure.
 - name: Restart the members whose settings need it
-  ansible.builtin.script:
-    cmd: "{{ quantadb_member }} restart"
-  throttle: 1
-  when: "'restart is pending' in quantadb_state.stdout"
-  register: quantadb_result
-  changed_when: "'changed: ' in quantadb_result.stdout"
+  ansible.builtin.include_tasks: restart.yml
+  loop: "{{ ansible_play_batch }}"
+  loop_control:
+    loop_var: quantadb_turn
 
 - name: Provide the address for clients
   when: quantadb_address != ''
