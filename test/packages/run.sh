@@ -48,7 +48,8 @@ build_repository() {	# suite
 		mkdir -p "$old/build"
 		git archive 9f8592a | tar -x -C "$old"
 		cp -r "$old"/../deps* "$old/build"
-		DEBIAN_LEVEL=deb test/scripts/in_debian.sh "$1" env COPT='-O0 -g0 -U_FORTIFY_SOURCE' make -s -C build/0.3.0 deb
+		DEBIAN_LEVEL=deb test/scripts/in_debian.sh "$1" \
+			env DEB_CFLAGS_APPEND=-O0 DEB_CPPFLAGS_STRIP=-D_FORTIFY_SOURCE=2 make -s -C build/0.3.0 deb
 	fi
 	cp "$old"/build/deb/postgresql-*-quantadb_*.deb "$state/repo/pool/$1"
 	make -s repo KEY="$state/key" REPO="$state/repo" SUITES=
