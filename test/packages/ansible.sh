@@ -9,7 +9,7 @@
 set -euo pipefail
 base=$1 directory=$2
 nodes=(1 2 3)
-export DEBIAN_FRONTEND=noninteractive MACHINE_OWNS_NETWORK=1
+export HOME=/root DEBIAN_FRONTEND=noninteractive MACHINE_OWNS_NETWORK=1
 unset TMPDIR http_proxy https_proxy HTTPS_PROXY
 
 # shellcheck source=test/packages/machines.sh
@@ -71,11 +71,14 @@ has_rows() { for n in "$@"; do await "$stored" rows "$n"; done; }
 
 # Tolerate a machine that stalls for two seconds, from the moment at which the cluster exists.
 relax() {
+	# The installation has a time limit of its own.
+	await 1 grep -c 'Write the settings' "$output"
 	await '|' ask 2 "SELECT quantadb_set('failover_timeout', '6s'), quantadb_set('lease_duration', '4s')"
 }
 
 creates_cluster() {	# options of ansible-playbook...
 	local relaxing
+	: >"$output"
 	relax &
 	relaxing=$!
 	succeeds "$@"
