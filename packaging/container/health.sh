@@ -9,7 +9,11 @@ set -u
 if { read -r end </tmp/quantadb/paused_until; } 2>/dev/null && [ $EPOCHSECONDS -lt "$end" ]; then exit 0; fi
 { read -r kind port http_port data </tmp/quantadb/probe; } 2>/dev/null || { echo "the data directory is being prepared"; exit 1; }
 if [ "$kind" = cluster ] || [ -e "$data/quantadb/identity" ]; then
-	curl --silent --show-error --fail-with-body --noproxy '*' "http://localhost:$http_port/readiness" || exit 1
+	answer=$(curl --silent --show-error --fail-with-body --noproxy '*' "http://localhost:$http_port/readiness")
+	status=$?
+	echo "$answer"
+	# A restart does not end a drain.  The reason is longer if something else is wrong too.
+	[[ $status == 0 || $answer == *'"this node is drained"'* ]] || exit 1
 else
 	pg_isready --port "$port" --dbname postgres || exit 1
 fi

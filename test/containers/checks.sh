@@ -157,6 +157,8 @@ check_backups() {
 	await holds router 'SELECT archived_count + failed_count > 0 FROM pg_stat_archiver'
 	is "a router's host with the same variables neither keeps nor stores its own WAL" \
 		"$(ask_member router 'SELECT failed_count FROM pg_stat_archiver') $(find "$work/store" -name archive.info | wc -l)" '0 1'
+	await holds voter "SELECT count(quantadb_drain(name, 0) IS NULL) = 1 FROM quantadb_nodes WHERE role = 'router'"
+	await docker exec router bash -o pipefail -c 'quantadb-health | grep drained'
 	docker rm --force --volumes router >/dev/null
 
 	echo 'max_prepared_transactions = 2' >"$work/conf/prepared.conf"

@@ -66,7 +66,7 @@ subtest 'read sessions' => sub {
 	is($c->sql(2, 'SELECT count(*) FROM quantadb_routed_sessions'), 0, 'no session is left');
 	is($idle->sql('SHOW work_mem'), '7MB', 'a session keeps its state');
 	is(health(2), '503 503 503 200', 'load balancers move away');
-	like(($c->http(2, '/readiness'))[1], qr/"this node is drained"/, 'and can tell why');
+	$c->wait_for(sub { ($c->http(2, '/readiness'))[1] =~ /"this node is drained"/ }, 60, 'and can tell why');
 
 	my @auto = map { QuantaAuto->new($c, 1) } 1, 2;
 	$auto[$_]->on_replica("m$_", query("SELECT 1 --m$_")) for 0, 1;
