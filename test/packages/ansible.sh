@@ -128,11 +128,14 @@ create() {
 		expect on-failure on "$n" systemctl show --value -p Restart "postgresql@$major-main"
 	done
 	passed 'one run gives a cluster, and the application reaches its database at the address with verified TLS'
+	n=$(status 2 'nodes | map(select(.state == "replica"))[0].name')
+	on 2 runuser -u postgres -- quantadb drain "$n" >&2
 	succeeds
 	changes_nothing
+	on 2 runuser -u postgres -- quantadb undrain "$n" >&2
 	succeeds --check
 	changes_nothing
-	passed 'a second run changes nothing'
+	passed 'a second run changes nothing, and accepts a drained member'
 }
 
 restore() {

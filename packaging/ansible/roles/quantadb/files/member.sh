@@ -196,6 +196,12 @@ step_start() {	# "backups" or nothing
 	fi
 }
 
+is_ready() {
+	local answer
+	answer=$(curl -sS --fail-with-body --noproxy '*' -m 10 http://127.0.0.1:8432/readiness) ||
+		[[ $answer == *'"this node is drained"'* ]] || { echo "$answer"; return 1; }
+}
+
 has_joined() {	# machines, voters
 	# shellcheck disable=SC2016 # variables of jq
 	status --arg machines "$1" --arg voters "$2" '
@@ -204,7 +210,7 @@ has_joined() {	# machines, voters
 		elif (.primary | among($machines) | not) then "the primary, \(.primary), is not in the inventory"
 		elif ($own | among($voters)) and all(.nodes[]; .name != $own or .role != "voter") then "it has no vote yet"
 		else "" end | if . == "" then true else halt_error end' &&
-		curl -sSf --noproxy '*' -m 10 http://127.0.0.1:8432/readiness && ask 'SELECT FROM quantadb_status()'
+		is_ready && ask 'SELECT FROM quantadb_status()'
 }
 
 step_await() {	# machines, voters
