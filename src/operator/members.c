@@ -107,8 +107,10 @@ qdb_primary_is_unchanged(const QdbVisit *visit)
 }
 
 static void
-read_status(QdbSeenCluster *cluster, json_t *status)
+read_status(QdbVisit *visit, json_t *status)
 {
+	QdbSeenCluster *cluster = &visit->seen.cluster;
+
 	COPY(cluster->primary, TEXT(status, "primary"));
 	COPY(cluster->id, TEXT(status, "cluster_id"));
 	cluster->postgres = NUMBER(status, "postgresql");
@@ -119,7 +121,14 @@ read_status(QdbSeenCluster *cluster, json_t *status)
 		const char *role = TEXT(node, "role");
 		const char *dash = strrchr(TEXT(node, "name"), '-');
 		int			ordinal = dash != NULL ? atoi(dash + 1) : 0;
+		int			pod = find_pod(visit, TEXT(node, "name"));
+		bool		in_quorum = (EQUAL(role, "voter") || EQUAL(role, "witness")) &&
+			json_is_true(AT(node, "connected")) &&
+			(EQUAL(TEXT(node, "state"), "primary") || EQUAL(TEXT(node, "state"), "replica"));
 
+		cluster->in_quorum += in_quorum;
+		if (pod >= 0)
+			visit->seen.pods[pod].in_quorum = in_quorum;
 		cluster->witness |= EQUAL(role, "witness");
 		cluster->learners |= EQUAL(role, "learner");
 		if (!EQUAL(role, "voter") && !EQUAL(role, "learner"))
@@ -141,7 +150,7 @@ ask_for_status(QdbVisit *visit, int pod)
 		visit->problems = qdb_read_problems(status);
 	if (has_primary(status))
 	{
-		read_status(&visit->seen.cluster, status);
+		read_status(visit, status);
 		visit->reports_problems = AT(status, "problems") != NULL;
 	}
 	else if (TEXT(status, "why_not")[0] != '\0')

@@ -190,6 +190,13 @@ no_pod_is_evicted_from_a_weak_cluster(void)
 	CHECK(decides(QDB_STEP_WAIT, "Waiting"));
 	seen.pods[2].unready_seconds++;
 	CHECK(decides(QDB_STEP_DELETE_POD, "ReplacingPods"));
+
+	/* The pod is only drained, and another voter is down. */
+	seen.pods[2].in_quorum = true;
+	seen.cluster.in_quorum = 2;
+	CHECK(decides(QDB_STEP_WAIT, "Waiting"));
+	seen.cluster.in_quorum = 3;
+	CHECK(decides(QDB_STEP_DELETE_POD, "ReplacingPods"));
 }
 
 static void

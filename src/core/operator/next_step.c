@@ -505,6 +505,15 @@ is_being_replaced(const QdbSeen *seen)
 	return missing > 0;
 }
 
+/* A pod that is not ready can still acknowledge commits, for example if it is drained. */
+static bool
+is_needed_for_writes(const QdbSeen *seen, const QdbSeenPod *pod)
+{
+	int			votes = seen->cluster.voters + seen->cluster.witness;
+
+	return pod->in_quorum && votes >= 3 && seen->cluster.in_quorum - 1 <= votes / 2;
+}
+
 /*
  * Such a pod serves no client, and the new template may be what it needs.  If it runs, the primary
  * can still depend on its vote.
@@ -516,7 +525,8 @@ replace_broken_pod(const QdbSeen *seen, QdbNextStep *next)
 	{
 		const QdbSeenPod *pod = &seen->pods[next->pod];
 
-		if (pod->outdated && is_broken(pod) && !(pod->running && has_primary(seen) && is_being_replaced(seen)))
+		if (pod->outdated && is_broken(pod) &&
+			!(pod->running && has_primary(seen) && (is_being_replaced(seen) || is_needed_for_writes(seen, pod))))
 			return TAKE(QDB_STEP_DELETE_POD, "ReplacingPods", "replacing pod %s, which is not ready", pod->name);
 	}
 	return false;

@@ -135,6 +135,7 @@ typedef struct QdbSeenPod
 	bool		ready;			/* or its server is, and the pod is outdated */
 	bool		sidecar_fails;	/* Kubernetes does not count it as ready */
 	bool		running;
+	bool		in_quorum;		/* it votes, and is the primary or streams */
 	bool		terminating;
 	bool		outdated;
 	bool		found_no_data;	/* and has not created an empty cluster */
@@ -158,6 +159,7 @@ typedef struct QdbSeenCluster
 	int			voter_pods;		/* 1 + the highest ordinal among them */
 	bool		witness;
 	bool		learners;
+	int			in_quorum;		/* members, including the witness */
 	char		why_not[QDB_STATUS_TEXT_SIZE / 3];
 
 	/* These are read only while an upgrade is applied. */
