@@ -128,6 +128,7 @@ create() {
 		expect on-failure on "$n" systemctl show --value -p Restart "postgresql@$major-main"
 	done
 	passed 'one run gives a cluster, and the application reaches its database at the address with verified TLS'
+	ask "$(status 2 'primary[2:]')" 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC'
 	n=$(status 2 'nodes | map(select(.state == "replica"))[0].name')
 	on 2 runuser -u postgres -- quantadb drain "$n" >&2
 	succeeds

@@ -30,7 +30,9 @@ while IFS= read -r -d '' name && IFS= read -r -d '' password; do
 		SELECT format('CREATE ROLE %I LOGIN', :'name') WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = :'name')
 		\gexec
 	END
-	! PGUSER=$name PGPASSWORD=$password psql -Xw -h 127.0.0.1 -d postgres -c '' </dev/null 2>/dev/null || continue
+	# The server checks the right to connect only after it has accepted the password.
+	error=$(PGUSER=$name PGPASSWORD=$password psql -Xw -h 127.0.0.1 -d postgres -c '' </dev/null 2>&1) && continue
+	[[ $error != *'permission denied for database'* ]] || continue
 	printf '%s\n' '\password :"name"' "$password" "$password" | run "$name"
 	echo 'changed: set a password'
 done < <(entries users password)
