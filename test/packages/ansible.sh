@@ -9,7 +9,7 @@
 set -euo pipefail
 base=$1 directory=$2
 nodes=(1 2 3)
-export DEBIAN_FRONTEND=noninteractive MACHINE_OWNS_NETWORK=1
+export HOME=/root DEBIAN_FRONTEND=noninteractive MACHINE_OWNS_NETWORK=1
 unset TMPDIR http_proxy https_proxy HTTPS_PROXY
 
 # shellcheck source=test/packages/machines.sh
@@ -71,7 +71,18 @@ has_rows() { for n in "$@"; do await "$stored" rows "$n"; done; }
 
 # Tolerate a machine that stalls for two seconds, from the moment at which the cluster exists.
 relax() {
+	# The installation has a time limit of its own.
+	await 1 grep -c 'Write the settings' "$output"
 	await '|' ask 2 "SELECT quantadb_set('failover_timeout', '6s'), quantadb_set('lease_duration', '4s')"
+}
+
+creates_cluster() {	# options of ansible-playbook...
+	local relaxing
+	: >"$output"
+	relax &
+	relaxing=$!
+	succeeds "$@"
+	wait $relaxing
 }
 
 prepare_controller() {
@@ -94,6 +105,7 @@ prepare_controller() {
 refuse_to_begin() {
 	refuses 'quantadb_secret must be.*Each user needs a password' \
 		-e '{"quantadb_secret": "hush", "quantadb_users": [{"name": "a", "password": "hush\n"}]}'
+	refuses 'quantadb_settings must not' -e '{"quantadb_settings": {"data_directory": "/srv/data"}}'
 	refuses 'leaves out db2, db3' --limit db1
 	on 1 systemctl stop ssh
 	on 9 sh -c 'rm -f /root/.ansible/cp/*'
@@ -103,11 +115,10 @@ refuse_to_begin() {
 }
 
 create() {
-	local n relaxing
-	relax &
-	relaxing=$!
-	succeeds
-	wait $relaxing
+	local n
+	creates_cluster
+	first_cluster=$(status 2 cluster_id)
+	first_backup=$(jq '{quantadb_backup}' "$directory/vars.json")
 	fill
 	has_rows 1 2 3
 	await 1000 as_application 10.0.0.100 'SELECT count(*) FROM t'
@@ -117,11 +128,15 @@ create() {
 		expect on-failure on "$n" systemctl show --value -p Restart "postgresql@$major-main"
 	done
 	passed 'one run gives a cluster, and the application reaches its database at the address with verified TLS'
+	ask "$(status 2 'primary[2:]')" 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC'
+	n=$(status 2 'nodes | map(select(.state == "replica"))[0].name')
+	on 2 runuser -u postgres -- quantadb drain "$n" >&2
 	succeeds
 	changes_nothing
+	on 2 runuser -u postgres -- quantadb undrain "$n" >&2
 	succeeds --check
 	changes_nothing
-	passed 'a second run changes nothing'
+	passed 'a second run changes nothing, and accepts a drained member'
 }
 
 restore() {
@@ -188,7 +203,7 @@ lose_first_machine() {
 
 # The run is killed between the creation of the servers and that of the cluster.
 begin_again() {
-	local n relaxing
+	local n
 	for n in 1 2 3 4; do on "$n" systemctl stop keepalived; done
 	on 4 systemctl stop "postgresql@$major-main"
 	on 9 sed -i '/^    db4:/d' /srv/ansible/inventory.yml
@@ -204,10 +219,7 @@ begin_again() {
 	await 1 grep -c 'Write the settings' "$output"
 	on 9 sh -c 'kill -KILL -$(cat /run/playbook)'
 	wait $! || true
-	relax &
-	relaxing=$!
-	succeeds
-	wait $relaxing
+	creates_cluster
 	expect old status 2 cluster
 	fill
 	passed 'a run that was killed can be repeated'
@@ -244,9 +256,24 @@ lose_all_data() {
 	done
 	refuses 'The cluster has existed'
 	for n in 2 3; do on "$n" mv /srv/unmounted "/var/lib/postgresql/$major/main"; done
+	on 1 tee /etc/fstab <<<'/dev/vdb /var/lib/postgresql ext4 noauto 0 0' >/dev/null
+	refuses 'db1 has not mounted /var/lib/postgresql'
+	on 1 truncate -s 0 /etc/fstab
 	succeeds
 	has_rows 1 2 3
 	passed 'missing data directories lead to no empty cluster, and one lost directory is replaced'
+}
+
+keep_only_backups() {
+	local n
+	for n in "${nodes[@]}"; do on "$n" pg_dropcluster --stop "$major" main >&2; done
+	jq '.quantadb_cluster_name = "shop"' <<<"$first_backup" | set_variables
+	fails "the store has backups of cluster $first_cluster"
+	for n in "${nodes[@]}"; do
+		on "$n" test ! -e "/etc/postgresql/$major/main/conf.d/quantadb-ansible.conf" || die "db$n was configured"
+	done
+	creates_cluster -e "quantadb_replace_cluster=$first_cluster"
+	passed 'empty machines replace a cluster that has backups only with consent'
 }
 
 version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)
@@ -262,3 +289,4 @@ lose_first_machine
 begin_again
 upgrade
 lose_all_data
+keep_only_backups

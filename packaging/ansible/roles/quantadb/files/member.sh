@@ -33,6 +33,9 @@ has_directory() { [ -n "$(ls -A "$data/" 2>/dev/null)" ]; }
 has_pending() { [ "$(ask 'SELECT bool_or(pending_restart) FROM pg_settings')" = t ]; }
 status() { curl -sf --noproxy '*' -m 10 http://127.0.0.1:8432/cluster/status | jq -er "$@"; }
 
+# The command would wait for ever for a store that does not answer.
+list_backups() { as_postgres timeout "$timeout" "$bin/quantadb-backup" list </dev/null; }
+
 # Has a package replaced the library since the server started?
 runs_old_library() {
 	is_running && grep -q '/quantadb\.so.* (deleted)$' "/proc/$(head -n 1 "$data/postmaster.pid")/maps"
@@ -74,6 +77,14 @@ obstacle() {	# name of the cluster
 	fi
 }
 
+# Prints a volume for the data directory that is in /etc/fstab, but not mounted.
+missing_volume() {
+	local target
+	while read -r target; do
+		if [[ $(realpath -m "$data")/ == "$target"/* ]] && ! mountpoint -q "$target"; then echo "$target"; return; fi
+	done < <(findmnt --fstab -ln -o TARGET)
+}
+
 system_identifier() { "$bin/pg_controldata" "$data" 2>/dev/null | grep -oP 'system identifier: *\K\d+' || true; }
 
 # The consent names the data instead of the machine, so it cannot apply to anything else in a later run.
@@ -84,7 +95,7 @@ may_discard() {	# list of system identifiers
 }
 
 step_survey() {	# machine, name of the cluster, version, system identifiers, address
-	local problem id='' installed others outdated=false formed=false python=false
+	local problem id='' installed others volume outdated=false formed=false python=false
 	local keepalived=/etc/keepalived/keepalived.conf
 	problem=$(obstacle "$2")
 	installed=$(dpkg-query -W -f '${Version}' "postgresql-$major-quantadb" 2>/dev/null) || true
@@ -101,6 +112,8 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 	fi
 	others=$(compgen -G '/etc/postgresql/*/*/postgresql.conf' | grep -cvxF "$etc/postgresql.conf") || true
 	[ "$others" = 0 ] || problem="has a PostgreSQL server other than $major/main; see pg_lsclusters."
+	volume=$(missing_volume)
+	[ -z "$volume" ] || problem="has not mounted $volume, which may have data. Mount it, or remove it from /etc/fstab."
 	if [ -n "$5" ] && [ -s $keepalived ] && ! grep -q quantadb.conf $keepalived; then
 		problem="uses keepalived for something else. Remove $keepalived, or unset quantadb_address."
 	fi
@@ -134,6 +147,16 @@ step_create() {	# name of the cluster, system identifiers, options of initdb...
 		rm "$data"/{postgresql,pg_hba,pg_ident}.conf
 		echo 'changed: created the data directory'
 	fi
+}
+
+# If all machines are new, only the store shows that the cluster has existed.  The backups of an empty
+# successor would be the ones that a restore chooses.
+step_store() {	# ID of a cluster that may be replaced
+	local last
+	last=$(list_backups | sed -n 's|.*/||p' | tail -n 1)
+	[ -z "$last" ] || [ "$last" = "$1" ] ||
+		die "No machine is a member, but the store has backups of cluster $last. Restore them, or correct the" \
+			"inventory. To create an empty cluster instead, add -e quantadb_replace_cluster=$last."
 }
 
 # ---- configuration ----
@@ -173,6 +196,12 @@ step_start() {	# "backups" or nothing
 	fi
 }
 
+is_ready() {
+	local answer
+	answer=$(curl -sS --fail-with-body --noproxy '*' -m 10 http://127.0.0.1:8432/readiness) ||
+		[[ $answer == *'"this node is drained"'* ]] || { echo "$answer"; return 1; }
+}
+
 has_joined() {	# machines, voters
 	# shellcheck disable=SC2016 # variables of jq
 	status --arg machines "$1" --arg voters "$2" '
@@ -181,7 +210,7 @@ has_joined() {	# machines, voters
 		elif (.primary | among($machines) | not) then "the primary, \(.primary), is not in the inventory"
 		elif ($own | among($voters)) and all(.nodes[]; .name != $own or .role != "voter") then "it has no vote yet"
 		else "" end | if . == "" then true else halt_error end' &&
-		curl -sSf --noproxy '*' -m 10 http://127.0.0.1:8432/readiness && ask 'SELECT FROM quantadb_status()'
+		is_ready && ask 'SELECT FROM quantadb_status()'
 }
 
 step_await() {	# machines, voters
@@ -287,7 +316,7 @@ has_backup() {
 
 step_backup() {
 	# This fails at once if the store cannot be read.
-	as_postgres "$bin/quantadb-backup" list >/dev/null
+	list_backups >/dev/null
 	wait_until "$timeout" has_backup
 }
 
