@@ -26,18 +26,11 @@ sub pgbench
 	return QuantaCluster::run_ok('sh', '-c', '"$@" 2>&1', 'sh', "$ENV{PG_BINDIR}/pgbench", '-n', @arguments, $conninfo);
 }
 
+# This omits the first second, in which the sessions start their backends on replicas.
 sub rate
 {
-	my (@arguments) = @_;
-	my $said = pgbench(@arguments, qw(-T 2));
-	return ($said =~ /tps = ([\d.]+)/)[0] // die "pgbench reported no rate: $said";
-}
-
-# This omits the first second, in which a server with a tenth of a core is still starting backends.
-sub steady_rate
-{
-	my (@arguments) = @_;
-	my $said = pgbench(@arguments, qw(-P 1 -T), by_length(11, 5));
+	my ($seconds, @arguments) = @_;
+	my $said = pgbench(@arguments, qw(-P 1 -T), $seconds);
 	my (undef, @rates) = $said =~ /^progress: [\d.]+ s, ([\d.]+) tps/mg;
 	return @rates ? sum(@rates) / @rates : die "pgbench reported no progress: $said";
 }
@@ -99,7 +92,7 @@ sub writes
 	for (pairs inserts => $insert, blocks => "BEGIN;\nSELECT x FROM t LIMIT 1;\n${insert}COMMIT;\n")
 	{
 		my @options = (qw(-c 4 -f), file($c, $_->key . '.sql', $_->value));
-		my $r = alternate($pairs, map { my $to = $to{$_}; ($_ => sub { rate($to, @options) }) } qw(primary strict));
+		my $r = alternate($pairs, map { my $to = $to{$_}; ($_ => sub { rate(3, $to, @options) }) } qw(primary strict));
 		target('only writes, ' . $_->key . ', with auto over without', '>=', 0.8, ratios(@$r{qw(strict primary)}));
 	}
 
@@ -132,7 +125,8 @@ sub mostly_reads
 	  if grep { !QuantaCgroup::limit_cpu($c, $_, 0.1) } @servers;
 	my @options = (qw(-c 16 -f), file($c, 'read.sql', "SELECT sum(x) FROM t;\n") . '@95',
 		'-f', file($c, 'write.sql', "INSERT INTO w VALUES (1);\n") . '@5');
-	my $r = alternate($rounds, map { my $to = $to{$_}; ($_ => sub { steady_rate($to, @options) }) } sort keys %to);
+	my $seconds = by_length(11, 5);
+	my $r = alternate($rounds, map { my $to = $to{$_}; ($_ => sub { rate($seconds, $to, @options) }) } sort keys %to);
 	QuantaCgroup::remove_all();
 	printf "auto, 95%% reads, %s: %d transactions/s, %s of the primary alone\n",
 	  $_, median(@{ $r->{$_} }), summary(ratios(@$r{ $_, 'primary' }))
