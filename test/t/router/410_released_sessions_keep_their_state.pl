@@ -164,6 +164,7 @@ is($s->ask('SET idle_session_timeout = 500') . ' ' . $s->answer, 'C:SET Z:I FATA
 for (
 	[ 'database', 'DATABASE', 'FATAL:3D000', [ database => 'again' ] ], [ 'user', 'USER', 'FATAL:28000', [ user => 'again' ] ],
 	[ 'current role', 'ROLE', 'FATAL:28000', [], 'SET ROLE again' ],
+	[ 'role from the options', 'ROLE', 'FATAL:28000', [ options => '-c role=again' ], 'SET ROLE NONE' ],
 	[ 'session user', 'ROLE', 'FATAL:28000', [], 'SET SESSION AUTHORIZATION again' ])
 {
 	my ($what, $kind, $error, $parameters, $sql) = @$_;
@@ -176,4 +177,13 @@ for (
 	is($s->ask('SELECT 1'), "$error closed", "a session ends if its $what was created again");
 	$admin->{$c}->sql("DROP $kind again") if $kind ne 'DATABASE';
 }
+
+$admin->{$c}->sql('CREATE USER chooser; CREATE ROLE chosen ROLE chooser; ALTER ROLE chooser SET role = chosen');
+$s = QuantaSession->new($c, 1, user => 'chooser', application_name => 'default role');
+await_release('default role');
+is($s->sql('SELECT current_user'), 'chosen', 'a session keeps its default role');
+$s->sql('SET ROLE NONE');
+await_exit('default role');
+$admin->{$c}->sql('ALTER ROLE chosen RENAME TO former; CREATE ROLE chosen ROLE chooser');
+is($s->ask('RESET ROLE'), 'FATAL:28000 closed', 'and ends if another role has taken that name');
 done_testing();

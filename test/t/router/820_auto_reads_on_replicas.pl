@@ -53,6 +53,12 @@ $s->sql('RESET ROLE');
 like(read_there('SELECT current_user'), qr/D:postgres /, 'and so does RESET');
 is($s->{reported}{default_transaction_read_only}, 'off', 'reported parameters are those of the primary');
 
+$c->sql(1, 'CREATE USER chooser; CREATE ROLE chosen ROLE chooser; ALTER ROLE chooser SET role = chosen');
+my $chooser = QuantaSession->new($c, 1, user => 'chooser', options => '-c quantadb.route=auto');
+$c->sql(1, 'ALTER ROLE chosen RENAME TO former; CREATE ROLE chosen ROLE chooser');
+is($chooser->sql('SELECT current_user'), 'former', 'a replica does not take another role for the default one');
+undef $chooser;
+
 for my $i (2, 3)
 {
 	$c->sql($i, $_) for 'ALTER SYSTEM SET bytea_output = escape', 'SELECT pg_reload_conf()';
