@@ -16,6 +16,7 @@
 #include "commands/prepare.h"
 #include "commands/sequence.h"
 #include "miscadmin.h"
+#include "server/settings.h"
 #include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "utils/fmgrprotos.h"
@@ -90,6 +91,18 @@ list_entries(const char *name)
 	while ((entry = hash_seq_search(&scan)) != NULL)
 		entries = lappend(entries, entry);
 	return entries;
+}
+
+Oid
+qdb_default_role(void)
+{
+	const struct config_generic *setting = qdb_find_setting("role");
+
+#if PG_VERSION_NUM >= 190000
+	return qdb_role_of_extra(setting->reset_extra);
+#else
+	return qdb_role_of_extra(((const struct config_string *) setting)->reset_extra);
+#endif
 }
 
 List *

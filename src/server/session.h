@@ -21,6 +21,9 @@ qdb_role_of_extra(const void *extra)
 	return extra != NULL ? *(const Oid *) extra : InvalidOid;
 }
 
+/* The role that RESET ROLE returns to, or InvalidOid if that is "none". */
+extern Oid	qdb_default_role(void);
+
 /* The CachedPlanSource of each named prepared statement. */
 extern List *qdb_list_prepared_statements(void);
 extern List *qdb_list_prepared_names(void);

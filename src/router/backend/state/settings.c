@@ -162,6 +162,8 @@ qdb_pack_settings(StringInfo packed)
 	}
 	for (int i = 0; i < lengthof(identities); i++)
 		pack_one(packed, qdb_find_setting(identities[i]), true);
+	if (OidIsValid(qdb_default_role()))
+		appendStringInfo(packed, "%c%u\n", QDB_EXTRA_ROLE, qdb_default_role());
 	qdb_pack_libraries(packed);
 	qdb_pack_sequence_names(packed);
 	qdb_pack_login_statements(packed);
@@ -401,17 +403,19 @@ take_entry(QdbBytes *packed)
 	return entry;
 }
 
-static void
+/* Returns the default role, if the session has one. */
+static Oid
 unpack_extras(QdbBytes packed)
 {
 	const char *text = (const char *) packed.data;
 	uint32		start = packed.length;
+	Oid			role = InvalidOid;
 	char	   *rest;
 
 	while (start > 0 && text[start - 1] != '\0')
 		start--;
 	if (start == packed.length)
-		return;
+		return InvalidOid;
 	for (char *line = strtok_r(pnstrdup(text + start, packed.length - start), "\n", &rest); line != NULL;
 		 line = strtok_r(NULL, "\n", &rest))
 	{
@@ -421,7 +425,10 @@ unpack_extras(QdbBytes packed)
 			qdb_restore_sequence_name(atooid(line + 1), line[0] == QDB_EXTRA_LOST);
 		else if (line[0] == QDB_EXTRA_DEALLOCATED)
 			qdb_drop_login_statement(atoi(line + 1));
+		else if (line[0] == QDB_EXTRA_ROLE)
+			role = atooid(line + 1);
 	}
+	return role;
 }
 
 void
@@ -441,11 +448,12 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 {
 	List	   *defaults = NIL;
 	bool		has_defaults = false;
+	Oid			default_role;
 	Entry	   *entry;
 
 	if (!qdb_remove_seal("settings", &packed))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
-	unpack_extras(packed);
+	default_role = unpack_extras(packed);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{
 		has_defaults = true;
@@ -454,6 +462,8 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	}
 	if (has_defaults)
 		restore_defaults(defaults);
+	if (OidIsValid(default_role) && default_role != qdb_default_role())
+		qdb_refuse_other_role();
 	for (; entry != NULL; entry = take_entry(&packed))
 	{
 		(void) set_config_option_ext(entry->name, entry->value, entry->context, PGC_S_SESSION, entry->role,

@@ -27,6 +27,7 @@ extern void qdb_report_session_state(bool idle);
 typedef enum QdbExtraKind
 {
 	QDB_EXTRA_LIBRARY = 'L',
+	QDB_EXTRA_ROLE = 'R',		/* the role that RESET ROLE returns to */
 	QDB_EXTRA_DRAWN = 'C',		/* a sequence that has a value for currval() */
 	QDB_EXTRA_LOST = 'X',		/* one that had it in an earlier backend */
 	QDB_EXTRA_DEALLOCATED = 'D' /* a statement of a login trigger */
