@@ -106,6 +106,17 @@ $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'a read
 $near->sql('UPDATE t SET x = 5; COMMIT');
 is($s->answer, 'T D:5 C:SELECT 1 Z:I', 'and sees what its holder has written');
 
+# Only the worker runs the query, and this function looks for the constraint when it is called.
+my $parallel = QuantaAuto->new($c, 1);
+my $forces = QuantaCluster::server_version() >= 16 ? 'debug_parallel_query' : 'force_parallel_mode';
+$parallel->sql("SET $forces = on");
+$parallel->on_replica('worker', query('TABLE t --worker'));
+$c->sql(1, 'CREATE DOMAIN picky AS int CHECK (pg_is_in_recovery()); CREATE TYPE boxed AS (v picky)');
+is($parallel->ask(q{SELECT jsonb_populate_record(NULL::boxed, jsonb_build_object('v', x)) FROM t}), 'T E:23514 Z:I',
+	'a parallel query checks a domain as on the primary');
+$c->sql(1, 'DROP TYPE boxed; DROP DOMAIN picky');
+undef $parallel;
+
 # Returns true if the query was on a replica.
 sub cancels_on_replica
 {
