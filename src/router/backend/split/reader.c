@@ -19,6 +19,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_constraint.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_subscription.h"
@@ -29,11 +30,13 @@
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
+#include "utils/typcache.h"
 
 #include "base/router_pool.h"
 #include "core/router/replica_functions.h"
@@ -194,11 +197,36 @@ qdb_check_reader_query(const PlannedStmt *plan)
 	}
 }
 
+/*
+ * Input functions and jsonb_populate_record() look for the constraints of a domain when they are called, so a plan
+ * does not show those.  Preparing a constraint passes its functions through our hook.
+ */
+static void
+prepare_all_domains(void)
+{
+	Relation	catalog = table_open(ConstraintRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_pg_constraint_contypid, BTGreaterEqualStrategyNumber, F_OIDGE,
+				ObjectIdGetDatum(FirstNormalObjectId));
+	scan = systable_beginscan(catalog, ConstraintTypidIndexId, true, NULL, 1, &key);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+		InitDomainConstraintRef(((Form_pg_constraint) GETSTRUCT(tuple))->contypid, palloc(sizeof(DomainConstraintRef)),
+								CurrentMemoryContext, true);
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+}
+
 /* Called after the executor has started.  Parallel workers lack our hooks, and would not check what a function does. */
 void
 qdb_check_reader_workers(const PlannedStmt *plan)
 {
-	if (plan->parallelModeNeeded && calls_user_code)
+	if (!plan->parallelModeNeeded)
+		return;
+	prepare_all_domains();
+	if (calls_user_code)
 		decline("a function in the parallel query", debug_query_string);
 }
 
