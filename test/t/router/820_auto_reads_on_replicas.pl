@@ -131,6 +131,15 @@ sub cancels_on_replica
 read_there('TABLE t');
 $c->wait_for(\&cancels_on_replica, 90, 'a replica gets the query');
 
+# The WAL writer flushes only full pages, so the WAL of an open transaction reaches the replicas up to half a record.
+my $open = QuantaSession->new($c, 1);
+$open->sql('BEGIN; INSERT INTO log SELECT generate_series(1, 1000)');
+my $page = $open->sql(q{SELECT '0/0'::pg_lsn + div(pg_current_wal_insert_lsn() - '0/0' - 41, 8192) * 8192});
+$c->sql_becomes(1, "SELECT quorum_lsn >= '$page' FROM quantadb_status()", 't', 'a quorum has the full pages');
+$s->sql('SHOW port');
+is($c->sql(1, "SELECT pg_current_wal_flush_lsn() > '$page'"), 't', 'replicas can reach the position of the next read');
+$open->sql('ROLLBACK');
+
 $s->sql("SELECT pg_advisory_$_(1)") for qw(lock unlock);
 is(QuantaAuto->counts($c, 1)->{lock}, 2, 'advisory locks are not counted as reads');
 
