@@ -21,6 +21,7 @@
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
 
+#include "base/epoch_record.h"
 #include "base/router_pool.h"
 #include "core/router/split.h"
 
@@ -223,6 +224,9 @@ visible_end(void)
 	XLogRecPtr	end = qdb_last_unconfirmed_commit();
 	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 
+	/* Replay cannot reach a position within a record before the rest has been flushed (postgres.md 106). */
+	if (confirmed % XLOG_BLCKSZ == 0 && confirmed > sent_lsn)
+		XLogFlush(qdb_insert_end());
 	if (end <= confirmed)
 		return confirmed;
 
