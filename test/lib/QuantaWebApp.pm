@@ -28,6 +28,7 @@ use QuantaAuto;
 use QuantaCluster;
 use QuantaPeers;
 use QuantaRegions;
+use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -264,7 +265,10 @@ sub check_standby_region
 	$self->serve(
 		sub {
 			my ($near, $far) = $self->count_reads(sub { $self->use_as('plain') });
-			cmp_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
+			cmp_ok($near, '>', 0, 'the replica answers reads');
+
+			# The router avoids a replica for 10 s if it has stalled for 1 s.
+			timing_ok($near / ($near + $far), '>=', 0.8, 'share of read-only transactions on the replica');
 			$self->count_reads(sub { $self->{reconfigure}->(); $self->use_as('other') }) if $self->{reconfigure};
 			$c->kill_all($c->await_primary);
 			$self->use_as('moved');

@@ -1,6 +1,7 @@
 # MediaWiki works unmodified in a standby region, with the route auto, and after a failover.
 use strict;
 use warnings;
+use QuantaTiming;
 use FindBin;
 use QuantaWebApp;
 
