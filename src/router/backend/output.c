@@ -188,10 +188,9 @@ end_request(char status)
 	bool		idle = status == 'I';
 
 	if (idle)
-	{
 		qdb_transaction_lost = false;
+	if (idle && qdb_phase != QDB_PHASE_SERVING)
 		qdb_become_idle();
-	}
 	if (qdb_phase == QDB_PHASE_LOGIN)
 		send_welcome();
 	else if (qdb_phase == QDB_PHASE_RESTORING)
@@ -215,6 +214,13 @@ end_request(char status)
 		qdb_next_receipts();
 		qdb_leave_queue();
 	}
+
+	/*
+	 * A switchover or shutdown ends idle sessions at once, so the router must
+	 * have been told first which pins are gone.
+	 */
+	if (idle)
+		qdb_become_idle();
 	qdb_phase = QDB_PHASE_SERVING;
 	return true;
 }

@@ -3,7 +3,8 @@
 use strict;
 use warnings;
 use QuantaCluster;
-use QuantaSession;
+use QuantaProtocol qw(open_socket);
+use QuantaSession qw(query);
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3,
@@ -41,6 +42,24 @@ my $output = do { local $/; <$bench> };
 close $bench;
 is(scalar(() = $output =~ /aborted in command 4 .*division by zero/g), 4, 'all pgbench clients ran until they were stopped') or diag($output);
 like($output, qr/number of failed transactions: 0 /, 'no transaction failed');
+
+# After the transaction, the backend reads pg_depend to learn that the session can move again.
+my $first = $c->await_primary;
+my ($closer, $next) = @idle[ $first % 3, $first - 1 ];
+my $locker = bless({ socket => open_socket(@{ $c->node($first) }{qw(host sql)}) }, 'QuantaSession');
+$locker->log_in('directly', database => 'postgres');
+$closer->sql('DECLARE pin CURSOR WITH HOLD FOR SELECT 1');
+$locker->sql('BEGIN; LOCK pg_depend');
+$closer->put(query('CLOSE pin'));
+my $waiting = q{SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'pg_depend'::regclass};
+$c->wait_for(sub { $locker->sql($waiting) }, 30, 'the backend waits');
+$next->put(query(sprintf(q{SELECT FROM quantadb_promote('n%d')}, $first % 3 + 1)));
+$c->wait_for(sub { QuantaCluster::slurp($c->node($first)->{log}) =~ /starting switchover to/ }, 30, 'the switchover begins');
+is($locker->ask('SELECT FROM pg_sleep(1); COMMIT'), 'T D: C:SELECT 1 C:COMMIT Z:I', 'a switchover waits for that');
+is($closer->answer, 'C:CLOSE CURSOR Z:I', 'the request is answered');
+$next->answer;
+$c->wait_complete;
+is($closer->sql('SHOW quantadb.node_name'), 'n' . ($first % 3 + 1), 'and the session moves');
 
 # The temporary table keeps the transaction from continuing on another server.
 my $p = $c->await_primary;
