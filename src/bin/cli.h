@@ -84,8 +84,20 @@ extern int64_t qdb_cli_duration(const char *name, int64_t default_ms);
  * Run one statement, connecting first if necessary.  The parameters are
  * strings, followed by QDB_CLI_END.  The caller frees the result.  Returns NULL
  * on failure; the next two functions then describe it.
+ *
+ * Name the extension's objects without a schema.  Give its functions all their arguments, with exactly the declared
+ * types, or another role's function in the same schema can match better.
  */
 extern PGresult *qdb_cli_query(int64_t timeout_ms, const char *sql,...) __attribute__((sentinel));
+
+/* Connect, or find out again what the extension consists of.  A failure is like that of a statement. */
+extern bool qdb_cli_read_extension(void);
+
+/* Did the extension have this function or view at that time? */
+extern bool qdb_cli_extension_has(const char *name);
+
+/* Returns an allocated copy in which the extension's objects have their schema.  Literals must not contain \'. */
+extern char *qdb_cli_qualify(const char *sql);
 
 /* Run a statement without parameters, and print "done" or the failure. */
 extern QdbExit qdb_cli_request(const char *sql, const char *done);

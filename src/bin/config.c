@@ -35,6 +35,9 @@ static const char *const show_json_query =
 	" j AS (SELECT $1::text AS name, ARRAY(SELECT c FROM c ORDER BY node) AS nodes)" \
 	" SELECT node, status, row_to_json(j) FROM j LEFT JOIN c ON true ORDER BY node"
 
+#define ALTER_QUERY(value)	CHANGE_QUERY("quantadb_alter_system($1::text, " value "::text)")
+#define SHARE_QUERY(rules)	CHANGE_QUERY("quantadb_share_hba(" rules "::text)")
+
 /* DEFAULT resets a parameter, unless it is one of the parameter's values. */
 #define DEFAULT_VALUE	"(SELECT 'default' FROM pg_settings WHERE lower(name) = lower($1) AND 'default' = ANY (enumvals))"
 
@@ -138,11 +141,15 @@ split_assignment(char **name)
 static QdbExit
 alter_one(const char *name, const char *value)
 {
+	PGresult   *result;
+
 	if (value == NULL)
-		return report_change(name, qdb_cli_query(REQUEST_MS, CHANGE_QUERY("quantadb_alter_system($1, NULL)"), name, QDB_CLI_END));
-	if (strcasecmp(value, "DEFAULT") == 0)
-		return report_change(name, qdb_cli_query(REQUEST_MS, CHANGE_QUERY("quantadb_alter_system($1, " DEFAULT_VALUE ")"), name, QDB_CLI_END));
-	return report_change(name, qdb_cli_query(REQUEST_MS, CHANGE_QUERY("quantadb_alter_system($1, $2)"), name, value, QDB_CLI_END));
+		result = qdb_cli_query(REQUEST_MS, ALTER_QUERY("NULL"), name, QDB_CLI_END);
+	else if (strcasecmp(value, "DEFAULT") == 0)
+		result = qdb_cli_query(REQUEST_MS, ALTER_QUERY(DEFAULT_VALUE), name, QDB_CLI_END);
+	else
+		result = qdb_cli_query(REQUEST_MS, ALTER_QUERY("$2"), name, value, QDB_CLI_END);
+	return report_change(name, result);
 }
 
 /* With NAME=VALUE, a negative value cannot be mistaken for an option. */
@@ -204,11 +211,11 @@ share_hba(const char *path)
 	const char *rules;
 
 	if (path == NULL)
-		return report_change(HBA, qdb_cli_query(REQUEST_MS, CHANGE_QUERY("quantadb_share_hba()"), HBA, QDB_CLI_END));
+		return report_change(HBA, qdb_cli_query(REQUEST_MS, SHARE_QUERY("NULL"), HBA, QDB_CLI_END));
 	rules = read_rules(path);
 	if (rules == NULL)
 		return QDB_EXIT_UNKNOWN;
-	return report_change(HBA, qdb_cli_query(REQUEST_MS, CHANGE_QUERY("quantadb_share_hba($2)"), HBA, rules, QDB_CLI_END));
+	return report_change(HBA, qdb_cli_query(REQUEST_MS, SHARE_QUERY("$2"), HBA, rules, QDB_CLI_END));
 }
 
 static QdbExit

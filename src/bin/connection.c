@@ -6,6 +6,10 @@
  * Servers restart during the operations that this program requests, so the
  * connection is opened on demand, and closed after any failure.
  *
+ * Other roles may be able to create objects in the extension's schema, which is often "public", and those could match
+ * better than PostgreSQL's own.  So that schema is not in the search path.  It is put in front of the names that belong
+ * to the extension, and a name that the installed version lacks is not found at all.
+ *
  *-------------------------------------------------------------------------
  */
 #include <errno.h>
@@ -25,7 +29,23 @@
 /* A standby refuses every query if the default isolation level is serializable. */
 #define READ_COMMITTED	"SET default_transaction_isolation = 'read committed'"
 
+#define NAME_CHARACTERS	"abcdefghijklmnopqrstuvwxyz0123456789_"
+
+/* One row for each function and view. */
+static const char *const extension_query =
+"SELECT extversion, extnamespace::regnamespace, coalesce(proname, relname) FROM pg_extension e"
+" JOIN pg_depend ON refclassid = e.tableoid AND refobjid = e.oid AND deptype = 'e'"
+" LEFT JOIN pg_proc p ON classid = 'pg_proc'::regclass AND objid = p.oid"
+" LEFT JOIN pg_class c ON classid = 'pg_class'::regclass AND objid = c.oid"
+" WHERE extname = 'quantadb' AND coalesce(proname, relname) IS NOT NULL";
+
+enum
+{
+	EXTENSION_VERSION, EXTENSION_SCHEMA, EXTENSION_OBJECT
+};
+
 static PGconn *connection = NULL;
+static PGresult *extension = NULL;
 static char *password = NULL;
 static bool any_host = false;
 
@@ -355,9 +375,9 @@ pass_over_rejections(void)
 }
 
 static bool
-use_read_committed(void)
+set_parameter(const char *statement)
 {
-	PGresult   *result = execute(QDB_CLI_QUERY_MS, READ_COMMITTED, 0, NULL);
+	PGresult   *result = execute(QDB_CLI_QUERY_MS, statement, 0, NULL);
 
 	if (result == NULL)
 		failure.sent = failure.refused = false;
@@ -367,26 +387,24 @@ use_read_committed(void)
 	return connection != NULL;
 }
 
-/* Find the extension's schema, and keep other users' objects out of our queries. */
 static bool
-prepare_session(void)
+read_extension(void)
 {
-	PGresult   *result = execute(QDB_CLI_QUERY_MS,
-								 "SELECT extversion, pg_catalog.set_config('search_path',"
-								 " pg_catalog.format('pg_catalog, %s, pg_temp', extnamespace::pg_catalog.regnamespace), false)"
-								 " FROM pg_catalog.pg_extension WHERE extname OPERATOR(pg_catalog.=) 'quantadb'", 0, NULL);
+	PGresult   *result = execute(QDB_CLI_QUERY_MS, extension_query, 0, NULL);
+	const char *version = PQntuples(result) > 0 ? PQgetvalue(result, 0, EXTENSION_VERSION) : "";
 
 	if (result == NULL)
 		failure.sent = failure.refused = false;
 	else if (PQntuples(result) == 0)
 		fail("extension \"quantadb\" is not installed in this database",
 			 "Specify a database that has the extension with --dbname, or run CREATE EXTENSION quantadb.");
-	else if (strcmp(PQgetvalue(result, 0, 0), "0.1.0") == 0 || strcmp(PQgetvalue(result, 0, 0), "0.2.0") == 0)
+	else if (strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0)
 		fail("extension \"quantadb\" is older than version 0.3.0 in this database",
 			 "When all members are upgraded, run ALTER EXTENSION quantadb UPDATE.");
 	else if (connection == NULL)
 		fail("server closed the connection unexpectedly", NULL);
-	PQclear(result);
+	PQclear(extension);
+	extension = result;
 	return connection != NULL;
 }
 
@@ -410,7 +428,57 @@ open_connection(void)
 		fail(PQerrorMessage(connection), NULL);
 		return false;
 	}
-	return use_read_committed() && prepare_session();
+	return set_parameter(READ_COMMITTED) && set_parameter("SET search_path = pg_catalog, pg_temp") && read_extension();
+}
+
+bool
+qdb_cli_read_extension(void)
+{
+	return connection != NULL ? read_extension() : open_connection();
+}
+
+static bool
+belongs_to_extension(const char *name, size_t length)
+{
+	for (int row = 0; row < PQntuples(extension); row++)
+	{
+		const char *object = PQgetvalue(extension, row, EXTENSION_OBJECT);
+
+		if (strlen(object) == length && strncmp(object, name, length) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool
+qdb_cli_extension_has(const char *name)
+{
+	return belongs_to_extension(name, strlen(name));
+}
+
+char *
+qdb_cli_qualify(const char *sql)
+{
+	char	   *text;
+	size_t		size;
+	FILE	   *out = qdb_cli_allocated(open_memstream(&text, &size));
+	bool		in_literal = false;
+
+	while (*sql != '\0')
+	{
+		size_t		length = strspn(sql, NAME_CHARACTERS);
+
+		if (length == 0)
+		{
+			in_literal ^= *sql == '\'';
+			length = 1;
+		}
+		else if (!in_literal && belongs_to_extension(sql, length))
+			fprintf(out, "%s.", PQgetvalue(extension, 0, EXTENSION_SCHEMA));
+		fwrite(sql, 1, length, out);
+		sql += length;
+	}
+	return qdb_cli_allocated(fclose(out) == 0 ? text : NULL);
 }
 
 PGresult *
@@ -420,6 +488,8 @@ qdb_cli_query(int64_t timeout_ms, const char *sql,...)
 	const char *parameter;
 	int			count = 0;
 	va_list		arguments;
+	char	   *qualified;
+	PGresult   *result;
 
 	va_start(arguments, sql);
 	while ((parameter = va_arg(arguments, const char *)) != NULL)
@@ -431,7 +501,10 @@ qdb_cli_query(int64_t timeout_ms, const char *sql,...)
 	va_end(arguments);
 	if (connection == NULL && !open_connection())
 		return NULL;
-	return execute(timeout_ms, sql, count, parameters);
+	qualified = qdb_cli_qualify(sql);
+	result = execute(timeout_ms, qualified, count, parameters);
+	free(qualified);
+	return result;
 }
 
 QdbExit

@@ -144,14 +144,12 @@ exit_status_of(const char *health)
 static PGresult *
 fetch_report(void)
 {
-	PGresult   *view = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT to_regclass('quantadb_problems')", QDB_CLI_END);
 	PGresult   *report = NULL;
 	bool		has_view;
 
-	if (view == NULL)
+	if (!qdb_cli_read_extension())
 		return NULL;
-	has_view = !PQgetisnull(view, 0, 0);
-	PQclear(view);
+	has_view = qdb_cli_extension_has("quantadb_problems");
 	if (has_view)
 		report = qdb_cli_query(QDB_CLI_QUERY_MS, report_query, QDB_CLI_END);
 	if (!has_view || (report == NULL && qdb_cli_was_refused()))

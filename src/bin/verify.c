@@ -24,7 +24,7 @@
 
 /* With the connection check, an interruption of this program also ends the comparison. */
 static const char *const prepare_query =
-"SELECT to_regproc('quantadb_verify') IS NOT NULL, pg_catalog.count(set_config(name, value, false))"
+"SELECT count(set_config(name, value, false))"
 " FROM (VALUES ('statement_timeout', '0'), ('transaction_timeout', '0'), ('client_connection_check_interval', '200ms'))"
 " v (name, value) JOIN pg_settings USING (name)";
 
@@ -133,25 +133,13 @@ should_repeat(int64_t *deadline)
 	return true;
 }
 
-static PGresult *
-format_part(const char *report, const char *query)
-{
-	/* Another role may be able to create better matching functions and operators in the extension's schema. */
-	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT set_config('search_path', '', false)", QDB_CLI_END);
-
-	if (result == NULL)
-		return NULL;
-	PQclear(result);
-	return qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END);
-}
-
 static bool
 print_part(const char *report, const char *query, void (*print) (const PGresult *))
 {
 	int64_t		deadline = 0;
 	PGresult   *result;
 
-	while ((result = format_part(report, query)) == NULL)
+	while ((result = qdb_cli_query(QDB_CLI_QUERY_MS, query, report, QDB_CLI_END)) == NULL)
 	{
 		if (should_repeat(&deadline))
 			continue;
@@ -193,14 +181,11 @@ call_verify(void)
 	}
 	do
 	{
-		bool		exists;
-
 		result = qdb_cli_query(QDB_CLI_QUERY_MS, prepare_query, QDB_CLI_END);
 		if (result == NULL)
 			continue;
-		exists = PQgetvalue(result, 0, 0)[0] == 't';
 		PQclear(result);
-		if (!exists)
+		if (!qdb_cli_extension_has("quantadb_verify"))
 		{
 			qdb_cli_error("extension \"quantadb\" is older than version 0.5.0 in this database");
 			qdb_cli_hint("When all members are upgraded, run ALTER EXTENSION quantadb UPDATE.");

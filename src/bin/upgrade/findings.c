@@ -17,7 +17,7 @@
 /* A statement that prints the version of a collation if it has changed.  The arguments are SQL expressions. */
 #define COMPARISON(name, function, source, condition, recorded) \
 	"SELECT " name ", " recorded ", format('SELECT ''" MARKER "'' || coalesce(v, ''none'') FROM (SELECT " function "(oid) FROM " source \
-	" WHERE %s) AS c (v) WHERE v IS DISTINCT FROM %L', " condition ", " recorded ")"
+	" WHERE %s) AS c (v) WHERE v IS DISTINCT FROM %s', " condition ", " QDB_ENCODED(recorded) ")"
 
 #define DEFAULT_COLLATION \
 	COMPARISON("'the default collation'", "pg_database_collation_actual_version", "pg_database", "'datname = current_database()'", "datcollversion") \

@@ -90,7 +90,8 @@ typedef struct QdbUpgradeProgress
 
 /*
  * An SQL expression that gives the text of an expression with the same value.
- * In single-user mode a newline ends a statement, so names are not literals.
+ * In single-user mode a newline ends a statement, and one after a backslash is dropped
+ * with it, even within quotes.  So no text that a user can choose is a literal.
  */
 #define QDB_ENCODED(name) \
 	"format('convert_from(decode(%L, ''hex''), getdatabaseencoding())', encode(convert_to(" name ", getdatabaseencoding()), 'hex'))"

@@ -96,26 +96,39 @@ cluster_id(void)
 	return qdb_format("%s", id);
 }
 
+static char *
+describe_slot_list(PGconn *connection)
+{
+	const char *id = cluster_id();
+	char	   *call = qdb_cli_qualify(qdb_format("SELECT quantadb_upgrade_keep_slots(%s::text)",
+												  PQescapeLiteral(connection, id, strlen(id))));
+
+	/* See QDB_ENCODED, which cannot be used for the name of a schema. */
+	if (strchr(call, '\n') != NULL)
+		qdb_upgrade_fail("Rename the schema.", "the name of the extension's schema contains a newline");
+	return call;
+}
+
 /*
  * Logical slots follow all writes to their database, so that no consumer sees
- * those.  "keeper" is the function that lists the slots, if this is its database.
+ * those.  What belongs to no database is described with the one that we are connected to.
  */
 static void
-describe_database(const char *name, const char *slots, const char *keeper)
+describe_database(const char *name, const char *slots, bool is_own)
 {
 	PGconn	   *connection = qdb_open_database(name);
 	char	   *script = qdb_format("%s", "");
 
 	for (size_t i = 0; i < lengthof(subscription_queries); i++)
 		script = add_statements(script, connection, subscription_queries[i], NULL);
-	if (keeper != NULL)
+	if (is_own)
 	{
 		script = add_statements(script, connection, origins_query, NULL);
 		script = add_statements(script, connection, physical_slots_query, slots);
 	}
 	script = add_statements(script, connection, LOGICAL_SLOTS, slots);
-	if (keeper != NULL && strcmp(slots, "{}") != 0)
-		script = qdb_format("%sSELECT %s(%s)\n", script, keeper, PQescapeLiteral(connection, cluster_id(), strlen(cluster_id())));
+	if (is_own && strcmp(slots, "{}") != 0)
+		script = qdb_format("%s%s\n", script, describe_slot_list(connection));
 	if (script[0] != '\0')
 	{
 		qdb_add_name(&databases, PQdb(connection));
@@ -139,9 +152,7 @@ require_finished_consumers(void)
 void
 qdb_describe_replication(bool frozen)
 {
-	PGresult   *own = query("SELECT current_database(), ARRAY(SELECT slot_name FROM quantadb_upgrade_slots(false)),"
-							" format('%s.%I', pronamespace::regnamespace, proname) FROM pg_proc"
-							" WHERE oid = 'quantadb_upgrade_keep_slots'::regproc");
+	PGresult   *own = query("SELECT current_database(), ARRAY(SELECT slot_name FROM quantadb_upgrade_slots(false))");
 	PGresult   *others = query("SELECT datname FROM pg_database WHERE datname <> current_database() AND"
 							   " oid IN (SELECT subdbid FROM pg_subscription UNION SELECT datoid FROM pg_replication_slots)");
 
@@ -149,8 +160,8 @@ qdb_describe_replication(bool frozen)
 		require_finished_consumers();
 	databases.count = scripts.count = 0;
 	for (int i = 0; i < PQntuples(others); i++)
-		describe_database(PQgetvalue(others, i, 0), PQgetvalue(own, 0, 1), NULL);
-	describe_database(PQgetvalue(own, 0, 0), PQgetvalue(own, 0, 1), PQgetvalue(own, 0, 2));
+		describe_database(PQgetvalue(others, i, 0), PQgetvalue(own, 0, 1), false);
+	describe_database(PQgetvalue(own, 0, 0), PQgetvalue(own, 0, 1), true);
 	PQclear(others);
 	PQclear(own);
 }

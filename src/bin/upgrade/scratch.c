@@ -404,7 +404,8 @@ qdb_check_new_configuration(void)
 				 "-c", qdb_format("hba_file=%s", qdb_local.hba_file), "-c", qdb_format("ident_file=%s", qdb_local.ident_file),
 				 "-c", "shared_buffers=16MB", "-c", "huge_pages=off", "-c", "archive_mode=off", "-c", "fsync=off", "-c", "exit_on_error=on",
 				 "-c", qdb_format("wal_level=%s", qdb_local.wal_level), "-c", qdb_format("max_replication_slots=%d", qdb_local.max_slots),
-				 "-c", origins_setting(qdb_local.target), "-c", "log_destination=stderr", "template1", QDB_CLI_END))
+				 "-c", origins_setting(qdb_local.target), "-c", "log_destination=stderr", "-c", "search_path=",
+				 "template1", QDB_CLI_END))
 		qdb_fail_with_output("Change the configuration so that both versions accept it.",
 							 qdb_format("PostgreSQL %d does not accept the configuration of this node", qdb_local.target));
 }

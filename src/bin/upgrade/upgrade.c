@@ -263,8 +263,12 @@ join_attempt(int64_t max_pause_ms)
 	look();
 	number = view.attempt + (is_phase("none") || is_phase("aborted") || is_phase("done"));
 	if (number > view.attempt || is_phase("preparing"))
-		PQclear(qdb_require_result(qdb_cli_query(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_ready(%lld, %d, %lld)", number,
-																		qdb_local.target, (long long) max_pause_ms), QDB_CLI_END)));
+	{
+		const char *sql = qdb_format("SELECT quantadb_upgrade_ready(%lld::bigint, %d::int, %lld::int)",
+									 number, qdb_local.target, (long long) max_pause_ms);
+
+		PQclear(qdb_require_result(qdb_cli_query(REQUEST_MS, sql, QDB_CLI_END)));
+	}
 	attempt = progress.attempt = number;
 }
 
@@ -286,7 +290,7 @@ await_freeze(int64_t max_pause_ms)
 			(void) qdb_inspect_databases();
 			qdb_await_consumers(max_pause_ms);
 			checkpoint();
-			(void) request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_start(%lld)", attempt));
+			(void) request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_start(%lld::bigint)", attempt));
 		}
 	}
 }
@@ -294,7 +298,7 @@ await_freeze(int64_t max_pause_ms)
 static void
 flush_tables(void)
 {
-	while (!request(WORK_MS, qdb_format("SELECT quantadb_upgrade_flush(%lld)", progress.attempt)))
+	while (!request(WORK_MS, qdb_format("SELECT quantadb_upgrade_flush(%lld::bigint)", progress.attempt)))
 		follow(POLL_MS);
 }
 
@@ -366,7 +370,8 @@ await_decision(void)
 	for (follow(0); !is_decided(); follow(POLL_MS))
 	{
 		if (!reported && is_phase("frozen"))
-			reported = request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_staged(%lld, %u)", attempt, progress.checksum));
+			reported = request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_staged(%lld::bigint, %u::bigint)",
+													  attempt, progress.checksum));
 	}
 	attempt = 0;
 }
