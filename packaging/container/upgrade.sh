@@ -164,7 +164,8 @@ remove_leftovers() {
 }
 
 count_own_objects() {	# database
-	PGPASSWORD=${POSTGRES_PASSWORD:-} psql -XAtw --host /tmp --port "$port" --dbname "$1" --command "SELECT count(*) FROM (
+	PGOPTIONS='-c search_path=pg_catalog -c role=none' PGPASSWORD=${POSTGRES_PASSWORD:-} \
+		psql -XAtw --host /tmp --port "$port" --dbname "$1" --command "SELECT count(*) FROM (
 		SELECT objid FROM pg_catalog.pg_depend UNION ALL SELECT oid FROM pg_catalog.pg_database
 		UNION ALL SELECT oid FROM pg_catalog.pg_authid UNION ALL SELECT oid FROM pg_catalog.pg_tablespace
 		UNION ALL SELECT 16384 FROM pg_catalog.pg_largeobject_metadata) AS o WHERE objid >= 16384"

@@ -12,9 +12,12 @@ unset "${!PG@}"
 cd /
 input=$(cat)
 
+# Other roles may have created better matching functions in "public", and the owner of a database can set defaults.
+readonly options='-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=0'
+
 # Without a terminal, \password reads from standard input.
 run() {	# name, owner; the commands are on standard input
-	setsid -w runuser -u postgres -- psql -XAtqw -v ON_ERROR_STOP=1 -v "name=$1" -v "owner=${2:-}"
+	PGOPTIONS=$options setsid -w runuser -u postgres -- psql -XAtqw -v ON_ERROR_STOP=1 -v "name=$1" -v "owner=${2:-}"
 }
 
 entries() {	# list, second key

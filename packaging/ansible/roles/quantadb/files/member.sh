@@ -25,8 +25,12 @@ bin=/usr/lib/postgresql/$major/bin etc=/etc/postgresql/$major/main data=/var/lib
 settings=$etc/conf.d/quantadb-ansible.conf formed_file=$etc/conf.d/quantadb-formed.conf
 [ ! -e "$etc/postgresql.conf" ] || data=$(pg_conftool -s "$major" main show data_directory)
 
+# Other roles may have created better matching functions in "public", and the owner of a database can set defaults.
+readonly options='-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=0'
+
 as_postgres() { runuser -u postgres -- "$@"; }
-ask() { PGCONNECT_TIMEOUT=30 as_postgres "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -c "$1"; }
+sql() { PGOPTIONS=$options PGCONNECT_TIMEOUT=30 as_postgres "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 "$@"; }
+ask() { sql -c "$1"; }
 is_running() { pg_ctlcluster "$major" main status >/dev/null 2>&1; }
 is_member() { [ -e "$data/quantadb/identity" ] || [ -e "$data/quantadb/identity.copy" ]; }
 has_directory() { [ -n "$(ls -A "$data/" 2>/dev/null)" ]; }
@@ -210,7 +214,7 @@ has_joined() {	# machines, voters
 		elif (.primary | among($machines) | not) then "the primary, \(.primary), is not in the inventory"
 		elif ($own | among($voters)) and all(.nodes[]; .name != $own or .role != "voter") then "it has no vote yet"
 		else "" end | if . == "" then true else halt_error end' &&
-		is_ready && ask 'SELECT FROM quantadb_status()'
+		is_ready && ask 'SELECT FROM public.quantadb_status()'
 }
 
 step_await() {	# machines, voters
@@ -269,7 +273,7 @@ step_load() {
 
 # The cluster learns of a pending change a moment after the reload.
 is_pending_known() {
-	[ "$(ask 'SELECT count(*) FROM quantadb_pending JOIN quantadb_status() USING (node)')" = 1 ] ||
+	[ "$(ask 'SELECT count(*) FROM public.quantadb_pending JOIN public.quantadb_status() USING (node)')" = 1 ] ||
 		{ ask 'SELECT' && ! has_pending; }
 }
 
@@ -293,9 +297,9 @@ step_update() {	# version
 	databases=$(ask "SELECT encode(convert_to(datname, 'UTF8'), 'hex') FROM pg_database
 		WHERE datallowconn AND datconnlimit <> -2")
 	for database in $databases; do
-		PGDATABASE=$(ask "SELECT convert_from('\\x$database', 'UTF8')") \
-			as_postgres "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 <<-'END'
-			SET search_path = pg_catalog;
+		# The dot keeps a newline at the end of the name.
+		name=$(ask "SELECT convert_from(decode('$database', 'hex'), 'UTF8') || '.'")
+		PGDATABASE=${name%.} sql <<-'END'
 			SELECT format('ALTER EXTENSION %I UPDATE', name), format('SELECT %L', 'changed: updated ' || name)
 			FROM pg_available_extensions
 			WHERE name IN ('quantadb', 'quantadb_multimaster') AND installed_version <> default_version
@@ -309,7 +313,7 @@ has_backup() {
 	local state
 	state=$(ask "SELECT CASE WHEN last_success IS NULL AND current_setting('quantadb.backup_interval') <> '0'
 		THEN 'there is no backup yet: ' || coalesce(error, 'it is still running') END
-		FROM quantadb_backups") || return 1
+		FROM public.quantadb_backups") || return 1
 	echo "$state"
 	[ -z "$state" ]
 }

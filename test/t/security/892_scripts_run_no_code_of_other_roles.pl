@@ -1,0 +1,63 @@
+# The scripts of the Ansible role and of the image connect as a superuser, and call nothing that another role has
+# created.  Copies of them run here, with stand-ins for the programs that would reach the machine's own server.
+use strict;
+use warnings;
+use FindBin;
+use IPC::Run;
+use QuantaCluster;
+use QuantaPlanted qw(run_as plant planted_calls);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 1);
+my $packaging = "$FindBin::RealBin/../../../packaging";
+my $bin = "$c->{dir}/stand_ins";
+my $server = '--host=' . $c->node(1)->{host} . ' --port=' . $c->node(1)->{sql};
+my $version = $c->sql(1, q{SELECT extversion FROM pg_extension WHERE extname = 'quantadb'});
+my %stand_ins = (
+	runuser => 'shift 4; PGUSER=postgres exec psql "$@"',
+	psql => qq{exec $ENV{PG_BINDIR}/psql "\$@" $server},
+	curl => qq{echo '{"nodes": [{"name": "n1", "host": "n1", "priority": 1}], "quantadb_version": "$version"}'});
+mkdir $bin or die "could not create $bin: $!";
+for my $name (keys %stand_ins)
+{
+	QuantaCluster::append_file("$bin/$name", "#!/bin/sh\n$stand_ins{$name}\n");
+	chmod(0755, "$bin/$name") or die "could not change the mode of $name: $!";
+}
+
+# Returns the exit status and the output.
+sub run_script
+{
+	my ($script, $input, @arguments) = @_;
+	IPC::Run::run([ 'bash', '-c', $script, 'script', @arguments ], '<', \$input, '>', \my $output, '2>&1');
+	return ($? >> 8) . " $output";
+}
+
+sub of_role
+{
+	my ($name) = @_;
+	my $script = QuantaCluster::slurp("$packaging/ansible/roles/quantadb/files/$name");
+	$script =~ s{ PATH=/usr/sbin:}{ PATH=$bin:/usr/sbin:} or die "$name does not set PATH";
+	return $script;
+}
+
+$c->sql(1, $_) for 'CREATE ROLE app LOGIN', 'GRANT CREATE ON SCHEMA public TO app', 'CREATE DATABASE shop OWNER app';
+plant($c, 'app', 'postgres', 'format(text, text) text', 'convert_to(name, text) bytea', 'at_least(oid, int) bool');
+run_as($c, 'app', 'postgres', 'CREATE OPERATOR >= (function = at_least, leftarg = oid, rightarg = int)');
+run_as($c, 'postgres', 'shop', q{CREATE EXTENSION quantadb VERSION '0.4.0'});
+run_as($c, 'app', 'shop', join(';', map { "ALTER DATABASE shop SET $_" } 'role = app', 'default_transaction_read_only = on'));
+$c->sql(1, qq{ALTER DATABASE shop RENAME TO "shop\n"});
+
+my $said = run_script(of_role('accounts.sh'), '{"users": [{"name": "clerk", "password": "x"}], "databases": []}');
+is(planted_calls($c), '', 'the creation of users calls nothing that was planted');
+is($c->sql(1, q{SELECT count(*) FROM pg_roles WHERE rolname = 'clerk'}), 1, 'and creates them') or diag $said;
+
+# No machine has a server of this major version.
+$said = run_script(of_role('member.sh'), '', 99, 10, 'update', $version);
+is(planted_calls($c), '', 'nor does the update of the extensions');
+is($said, "0 changed: updated quantadb\n", 'which the name and the settings of a database do not prevent');
+
+$said = run_script("export PATH=$bin:\$PATH PGUSER=postgres; . $packaging/container/upgrade.sh; count_own_objects postgres", '');
+is(planted_calls($c), '', 'nor does the inspection of a server before the image replaces it');
+like($said, qr/^0 [1-9]/, 'which finds its objects');
+
+done_testing();
