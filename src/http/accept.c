@@ -11,7 +11,8 @@
  *
  * libmicrohttpd gets sockets that have sent something already; those that
  * have not wait in net/listener.c.  It does not count connections per address for
- * sockets that are handed to it, so that is done here.
+ * sockets that are handed to it, so that is done here.  Nor does it limit the time for a
+ * request that arrives byte by byte, so at a limit an old connection is closed, not the new one.
  *
  * Process: http.
  *
@@ -35,6 +36,7 @@
 #define TLS_PRIORITIES		"SECURE128:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"
 #define TLS_HANDSHAKE		22
 #define LONGEST_PAUSE_MS	16
+#define MAX_EVICTIONS		3		/* for one new connection */
 
 /* Who has connections. */
 typedef struct Client
@@ -49,6 +51,11 @@ typedef struct Connection
 	bool		used;
 	bool		silent;			/* TLS, and no request has come: it may still
 								 * be in its handshake */
+	bool		suspended;		/* an authorized call waits for the cluster */
+	bool		evicted;
+	int			fd;
+	int64		active_us;		/* when it was opened, or began a request */
+	struct MHD_Daemon *daemon;
 	Client	   *client;
 } Connection;
 
@@ -59,7 +66,7 @@ static struct MHD_Daemon *plain = NULL;
 static struct MHD_Daemon *secure = NULL;
 static uint32 secure_generation = 0;
 static bool fds_changed = true;
-static Client clients[2 * MAX_CONNECTIONS];
+static Client clients[2 * MAX_CONNECTIONS + 1]; /* one for a newcomer */
 static Connection connections[2 * MAX_CONNECTIONS];
 static int	nsilent = 0;
 static bool moved = false;		/* in this turn a connection or a request came
@@ -166,7 +173,9 @@ new_connection(struct MHD_Connection *connection)
 
 		if (entry->used)
 			continue;
-		entry->used = true;
+		*entry = (Connection) {.used = true,.active_us = qdb_now_us()};
+		entry->fd = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+		entry->daemon = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON)->daemon;
 		entry->client = client_of(connection);
 		entry->silent = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION) != NULL;
 		nsilent += entry->silent;
@@ -195,11 +204,18 @@ note_request(void *arg, struct MHD_Connection *connection, const char *url, cons
 			 const char *upload_data, size_t *upload_size, void **state)
 {
 	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+	Connection *entry = info != NULL ? info->socket_context : NULL;
+	enum MHD_Result result;
 
 	moved = true;
-	if (info != NULL)
-		end_silence(info->socket_context);
-	return handler(arg, connection, url, method, version, upload_data, upload_size, state);
+	end_silence(entry);
+	if (entry != NULL && *state == NULL)
+		entry->active_us = qdb_now_us();
+	result = handler(arg, connection, url, method, version, upload_data, upload_size, state);
+	info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_SUSPENDED);
+	if (entry != NULL)
+		entry->suspended = info != NULL && info->suspended == MHD_YES;
+	return result;
 }
 
 /* What is encoded is decoded; a zero in it must not be taken for an end, so it becomes a character that no path has. */
@@ -409,26 +425,75 @@ qdb_http_lacks_tls(struct MHD_Connection *connection)
 	return info == NULL || !qdb_is_loopback(info->client_addr);
 }
 
+/* The address with the most connections gives way, with the one that has waited longest. */
+static bool
+goes_before(const Connection *a, const Connection *b)
+{
+	if (b == NULL)
+		return true;
+	return a->client->count != b->client->count ? a->client->count > b->client->count : a->active_us < b->active_us;
+}
+
+/* Returns NULL if there is room for another connection, or if none can be closed. */
+static Connection *
+choose_victim(const struct MHD_Daemon *daemon, const struct sockaddr_storage *address)
+{
+	bool		has_too_many = find_client(address) == NULL;
+	Connection *victim = NULL;
+	int			count = 0;
+
+	for (int i = 0; i < lengthof(connections); i++)
+	{
+		Connection *entry = &connections[i];
+
+		if (!entry->used || entry->client == NULL ||
+			(has_too_many ? !qdb_same_client(&entry->client->address, address) : entry->daemon != daemon))
+			continue;
+		count++;
+		if (!entry->suspended && !entry->evicted && goes_before(entry, victim))
+			victim = entry;
+	}
+	return has_too_many || count >= MAX_CONNECTIONS ? victim : NULL;
+}
+
+/* libmicrohttpd owns the socket, and closes it when it reads the end. */
+static void
+make_room(const struct MHD_Daemon *daemon, const struct sockaddr_storage *address)
+{
+	Connection *victim;
+
+	for (int i = 0; i < MAX_EVICTIONS && (victim = choose_victim(daemon, address)) != NULL; i++)
+	{
+		victim->evicted = true;
+		(void) shutdown(victim->fd, SHUT_RDWR);
+		(void) qdb_mhd.run(victim->daemon);
+	}
+}
+
 static void
 hand_over(int fd, const struct sockaddr_storage *address, socklen_t length)
 {
 	unsigned char first = 0;
 	int			on = 1;
 	bool		tls = recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 1 && first == TLS_HANDSHAKE;
+	struct MHD_Daemon *daemon = tls ? secure : plain;
 
 	/*
 	 * Or what follows a ticket or a header waits for an ack, which may take
 	 * 40 ms.
 	 */
 	(void) setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-	if (find_client(address) == NULL || (tls && secure == NULL))
-		close(fd);
-	else if (tls)
-		(void) qdb_mhd.add_connection(secure, fd, (const struct sockaddr *) address, length);
-	else if (qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !needs_no_tls(fd))
+	if (!tls && qdb_http_tls && !qdb_is_loopback((const struct sockaddr *) address) && !needs_no_tls(fd))
+	{
 		turn_away(fd);
+		return;
+	}
+	if (daemon != NULL)
+		make_room(daemon, address);
+	if (daemon == NULL || find_client(address) == NULL)
+		close(fd);
 	else
-		(void) qdb_mhd.add_connection(plain, fd, (const struct sockaddr *) address, length);
+		(void) qdb_mhd.add_connection(daemon, fd, (const struct sockaddr *) address, length);
 }
 
 void
