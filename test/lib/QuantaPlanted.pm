@@ -33,7 +33,8 @@ sub plant
 	for my $function (@functions)
 	{
 		my ($name, $arguments, $result) = $function =~ /^(\w+)(\(.*\)) (\w+)$/ or die "invalid function: $function";
-		$script .= "CREATE FUNCTION public.$name$arguments RETURNS $result RETURN public.note_call('$name')::$result;\n";
+		$script .= "CREATE FUNCTION public.$name$arguments RETURNS $result"
+		  . " RETURN public.note_call('$name')::$result;\n";
 	}
 	run_as($c, $role, $database, $script);
 	return;

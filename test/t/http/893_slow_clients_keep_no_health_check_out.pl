@@ -13,8 +13,8 @@ my $port = $c->node(1)->{http};
 sub check
 {
 	my ($protocol) = @_;
-	IPC::Run::run([ qw(curl -sk --noproxy * -m 60 -o /dev/null -w %{http_code}), "$protocol://127.0.0.1:$port/primary" ],
-		'>', \my $status);
+	my $url = "$protocol://127.0.0.1:$port/primary";
+	IPC::Run::run([ qw(curl -sk --noproxy * -m 60 -o /dev/null -w %{http_code}), $url ], '>', \my $status);
 	return $status;
 }
 

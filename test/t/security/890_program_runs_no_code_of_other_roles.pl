@@ -47,14 +47,15 @@ like(($c->sql_try(1, "\\connect old\nALTER EXTENSION quantadb UPDATE"))[2], qr/n
 	'the update does not adopt such an object');
 
 # Workers and scripts also name the extension's objects by their schema.
-sub as_owner { return join(' ', QuantaCluster::psql($c->conninfo(1) . ' user=app dbname=new', "BEGIN; $_[0]; ROLLBACK")) }
+my $owner = $c->conninfo(1) . ' user=app dbname=new';
+sub as_owner { return join(' ', QuantaCluster::psql($owner, "BEGIN; $_[0]; ROLLBACK")) }
 like(as_owner($_), qr/42501.*extension "quantadb"/, "the owner of the schema cannot $_")
   for 'ALTER SCHEMA public RENAME TO other', 'DROP SCHEMA public CASCADE';
 like(as_owner($_), qr/^0 /, "but can $_")
   for 'ALTER SCHEMA public OWNER TO app', 'CREATE SCHEMA a; ALTER SCHEMA a RENAME TO b; DROP SCHEMA b';
 run_as($c, 'postgres', 'new', q{ALTER SCHEMA public RENAME TO "it's quantadb_nodes"});
 runs('new', 'status', qr/^1 Cluster \S+ is degraded/);
-is(run_as($c, 'postgres', 'new', q{DROP SCHEMA "it's quantadb_nodes" CASCADE; SELECT to_regproc('quantadb_status')}), '',
-	'a superuser can do both');
+run_as($c, 'postgres', 'new', q{DROP SCHEMA "it's quantadb_nodes" CASCADE});
+is(run_as($c, 'postgres', 'new', 'SELECT extname FROM pg_extension'), 'plpgsql', 'a superuser can do both');
 
 done_testing();

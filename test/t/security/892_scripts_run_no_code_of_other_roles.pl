@@ -44,7 +44,7 @@ $c->sql(1, $_) for 'CREATE ROLE app LOGIN', 'GRANT CREATE ON SCHEMA public TO ap
 plant($c, 'app', 'postgres', 'format(text, text) text', 'convert_to(name, text) bytea', 'at_least(oid, int) bool');
 run_as($c, 'app', 'postgres', 'CREATE OPERATOR >= (function = at_least, leftarg = oid, rightarg = int)');
 run_as($c, 'postgres', 'shop', q{CREATE EXTENSION quantadb VERSION '0.4.0'});
-run_as($c, 'app', 'shop', join(';', map { "ALTER DATABASE shop SET $_" } 'role = app', 'default_transaction_read_only = on'));
+run_as($c, 'app', 'shop', "ALTER DATABASE shop SET $_") for 'role = app', 'default_transaction_read_only = on';
 $c->sql(1, qq{ALTER DATABASE shop RENAME TO "shop\n"});
 
 my $said = run_script(of_role('accounts.sh'), '{"users": [{"name": "clerk", "password": "x"}], "databases": []}');
@@ -56,7 +56,11 @@ $said = run_script(of_role('member.sh'), '', 99, 10, 'update', $version);
 is(planted_calls($c), '', 'nor does the update of the extensions');
 is($said, "0 changed: updated quantadb\n", 'which the name and the settings of a database do not prevent');
 
-$said = run_script("export PATH=$bin:\$PATH PGUSER=postgres; . $packaging/container/upgrade.sh; count_own_objects postgres", '');
+$said = run_script(<<~"SH", '');
+	export PATH=$bin:\$PATH PGUSER=postgres
+	. $packaging/container/upgrade.sh
+	count_own_objects postgres
+	SH
 is(planted_calls($c), '', 'nor does the inspection of a server before the image replaces it');
 like($said, qr/^0 [1-9]/, 'which finds its objects');
 
