@@ -101,18 +101,73 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.note_positions IS 'remember how far the sequences of a home have come';
 
+-- A default can add text to the value.  Digits beyond the sequence's bounds mean something else.
+CREATE FUNCTION quantadb_mm.last_in_columns(sequence oid, relations oid[]) RETURNS numeric
+LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT max(quantadb_mm.query_table(leaf, format(
+		'SELECT max(p) FROM (SELECT %s FROM ONLY %s) r (p) WHERE p <= %s', format(
+			CASE WHEN atttypid = ANY ('{int2, int4, int8, numeric}'::regtype[]) THEN '%s::numeric * %I'
+				ELSE 'substring(%2$I::text FROM ''([0-9]{1,19})[^0-9]*$'')::numeric' END, b.sign, attname),
+		leaf::regclass, b.high))::numeric)
+	FROM (SELECT * FROM quantadb_mm.direct_users($1)
+		UNION
+		SELECT refobjid, refobjsubid FROM pg_depend
+		WHERE classid = 'pg_class'::regclass AND objid = $1 AND refclassid = classid AND deptype = 'a') u
+		JOIN pg_attribute a ON (attrelid, a.attnum) = (u.relation, u.attnum) JOIN pg_type y ON y.oid = atttypid,
+		quantadb_mm.leaves(attrelid) leaf, quantadb_mm.bounds($1) b
+	WHERE leaf = ANY (relations) AND (typcategory = 'N' OR typcategory = 'S' AND b.sign = 1)
+$$;
+COMMENT ON FUNCTION quantadb_mm.last_in_columns IS 'the last position in the columns that own or name a sequence';
+
+-- Nothing records where a trigger or the application stores the values.  A repeated one matters most in a unique
+-- column, so we follow such values for as long as they are dense.  Doubling the gap keeps the rounds few.  They
+-- may be unrelated, and so must not use up the sequence.
+CREATE FUNCTION quantadb_mm.last_in_keys(sequence oid, relations oid[], known numeric) RETURNS numeric
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+DECLARE
+	b record := quantadb_mm.bounds(sequence);
+	keys jsonb := (SELECT jsonb_agg(DISTINCT jsonb_build_array(indrelid, attname))
+		FROM pg_index JOIN pg_attribute ON (attrelid, attnum) = (indrelid, indkey[0])
+		WHERE indrelid = ANY (relations) AND indisunique AND indpred IS NULL AND attidentity = ''
+			AND atttypid = ANY ('{int2, int4, int8, numeric}'::regtype[])
+			AND NOT EXISTS (SELECT FROM pg_attrdef
+				WHERE (adrelid, adnum) = (attrelid, attnum) AND quantadb_mm.sequence_use(adbin) IS NOT NULL)
+			AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = attrelid AND conkey = ARRAY[attnum]
+				AND contype = 'f'));
+	reached numeric := known;
+	further numeric;
+BEGIN
+	LOOP
+		SELECT max(ceil(b.sign * quantadb_mm.query_table((k ->> 0)::oid, format(
+			CASE b.sign WHEN 1 THEN 'SELECT max(%1$I) FROM ONLY %2$s WHERE %1$I <= %3$s'
+				ELSE 'SELECT min(%1$I) FROM ONLY %2$s WHERE %1$I >= %3$s' END, k ->> 1, (k ->> 0)::oid::regclass,
+			b.sign * least(reached + greatest(10000 * b.step, reached - known), b.high)))::numeric))
+		INTO further FROM jsonb_array_elements(keys) k;
+		EXIT WHEN (further > reached) IS NOT TRUE;
+		IF further - known > div(b.high - known, 2) THEN
+			RETURN known;
+		END IF;
+		reached := further;
+	END LOOP;
+	RETURN reached;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.last_in_keys IS 'the end of the unique values that follow a position of a sequence';
+
 -- Nobody knows what the lost home has drawn last.  The gap is an estimate, so the user is told.
 CREATE FUNCTION quantadb_mm.force_sequences(names text[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	moving regclass[] := ARRAY(SELECT quantadb_mm.moving_sequences(names));
+	relations oid[] := ARRAY(SELECT relation FROM quantadb_mm.tables WHERE kind <> 'owned');
 BEGIN
 	PERFORM quantadb_mm.pass_position(s, known + least(10000 * b.step + 2 * coalesce(gain, 0), div(b.high - known, 10)))
 	FROM unnest(moving) s LEFT JOIN quantadb_mm.home_positions ON sequence = s, quantadb_mm.bounds(s) b,
-		greatest(reached, quantadb_mm.drawn(s)) known;
+		quantadb_mm.last_in_keys(s, relations,
+			greatest(reached, quantadb_mm.drawn(s), quantadb_mm.last_in_columns(s, relations))) known;
 	IF moving <> '{}' THEN
 		RAISE WARNING 'the old home can have drawn later values from sequences without a range' USING
-			DETAIL = format('These continue after a gap, from the last position that this region knows: %s.',
+			DETAIL = format('These continue after a gap, from the last value that this region has found: %s.',
 				array_to_string(moving, ', ')),
 			HINT = 'Compare them with the values in use, and call setval() if necessary.';
 	END IF;
