@@ -146,6 +146,8 @@ BEGIN
 		t.added := t.added ||
 			jsonb_build_object(c.name, CASE WHEN theirs ? c.name THEN theirs ->> c.name ELSE c.initial END);
 		t.dropped := t.dropped - c.name;
+		PERFORM quantadb_mm.note_addition(t.relation, c.attnum)
+		WHERE renamed IS NULL AND quantadb_mm.is_replicated(t.relation);
 		PERFORM quantadb_mm.check_new_column(t, c.name, c.attnum, c.initial)
 		WHERE freedom <> 'values' AND renamed IS NULL;
 	END LOOP;

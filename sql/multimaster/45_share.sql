@@ -456,6 +456,7 @@ BEGIN
 	DELETE FROM quantadb_mm.homes WHERE name = t.name;
 	DELETE FROM quantadb_mm.fences WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.ranged_tables WHERE table_id = t.id;
+	DELETE FROM quantadb_mm.late_writes WHERE table_id = t.id;
 
 	-- Messages about home tables can be for a later table of this name.
 	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name AND family <> '*' RETURNING kind)

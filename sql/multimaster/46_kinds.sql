@@ -147,6 +147,7 @@ BEGIN
 		EXISTS (SELECT FROM quantadb_mm.holds WHERE table_name = t.name)
 			OR EXISTS (SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id));
 	PERFORM quantadb_mm.clear_table(t, h) WHERE outdated AND n.kind <> 'home';
+	PERFORM quantadb_mm.save_late_writes(t) WHERE t.kind <> 'home';
 	PERFORM quantadb_mm.forget_versions(t.id);
 	DELETE FROM quantadb_mm.exchanges WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.homes WHERE name = t.name;

@@ -449,6 +449,8 @@ BEGIN
 		RAISE NOTICE 'table % is unlogged, so its rows are not shared', unlogged;
 	END LOOP;
 	PERFORM quantadb_mm.share_created(r, entry) FROM unnest(created) r WHERE s.ddl;
+	PERFORM quantadb_mm.note_addition(c.oid, 0) FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid
+	WHERE s.ddl AND command_tag = 'CREATE TABLE' AND NOT relispartition;
 	PERFORM quantadb_mm.note_new(r) FROM unnest(created) r WHERE NOT command ? 'entry';
 	IF command ? 'entry' AND created <> '{}' THEN
 		LOCK quantadb_mm.tables IN EXCLUSIVE MODE;		-- see qdb_shared_table_named()

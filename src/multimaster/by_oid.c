@@ -246,14 +246,17 @@ Datum
 qdb_sql_lock_table(PG_FUNCTION_ARGS)
 {
 	const char *name = text_to_cstring(PG_GETARG_TEXT_PP(1));
+	char		kind = get_rel_relkind(PG_GETARG_OID(0));
 	LOCKMODE	mode = AccessShareLock;
 
+	if (kind != RELKIND_PARTITIONED_TABLE)
+		kind = RELKIND_RELATION;
 	while (strcmp(GetLockmodeName(DEFAULT_LOCKMETHOD, mode), name) != 0)
 	{
 		if (++mode > MaxLockMode)
 			elog(ERROR, "unrecognized lock mode \"%s\"", name);
 	}
-	relation_close(open_as_owner(PG_GETARG_OID(0), RELKIND_RELATION, "LOCK TABLE", mode), NoLock);
+	relation_close(open_as_owner(PG_GETARG_OID(0), kind, "LOCK TABLE", mode), NoLock);
 	PG_RETURN_VOID();
 }
 

@@ -276,6 +276,7 @@ prepare_command(const Node *statement, QdbDdlTraits *traits)
 		traits->relation = NULL;
 	else if (qdb_prepare_ddl(traits, current->in_block) && traits->converts)
 		traits->converts_alike = qdb_converts_alike((const AlterTableStmt *) statement, current->source);
+	qdb_prepare_name(statement);
 }
 
 /* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */

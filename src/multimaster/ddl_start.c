@@ -13,6 +13,7 @@
 
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/objectaddress.h"
 #include "catalog/partition.h"
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
@@ -29,6 +30,15 @@
 static const Oid prepare_types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};
 static QdbStatement prepare_call = {
 	"SELECT WHERE quantadb_mm.prepare_command($1, $2, $3, $4)", lengthof(prepare_types), prepare_types
+};
+static QdbStatement drop_call = {
+	"SELECT quantadb_mm.prepare_drop($1, $2, $3)", 3, (const Oid[]) {OIDOID, OIDARRAYOID, TEXTARRAYOID}
+};
+static QdbStatement detach_call = {
+	"SELECT quantadb_mm.prepare_detach($1, $2, $3)", 3, (const Oid[]) {OIDOID, OIDOID, OIDOID}
+};
+static QdbStatement name_call = {
+	"SELECT quantadb_mm.prepare_name($1, $2, $3, $4)", 4, (const Oid[]) {OIDOID, OIDOID, TEXTOID, OIDOID}
 };
 static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
 
@@ -112,6 +122,28 @@ prepare(const List *locked, Datum endangered, const char *effect)
 	return qdb_call_internal(&prepare_call, values, NULL) > 0;
 }
 
+static void
+prepare_drop(const QdbDdlTraits *traits)
+{
+	Datum		values[] = {
+		ObjectIdGetDatum(GetUserId()), oid_array(traits->locked, false),
+		PointerGetDatum(strlist_to_textarray(traits->dropped_columns))
+	};
+
+	qdb_call_internal(&drop_call, values, NULL);
+}
+
+static void
+prepare_detach(const QdbDdlTraits *traits)
+{
+	Datum		values[] = {
+		ObjectIdGetDatum(GetUserId()), ObjectIdGetDatum(RangeVarGetRelid(traits->relation, NoLock, true)),
+		ObjectIdGetDatum(RangeVarGetRelid(traits->detached, NoLock, true))
+	};
+
+	qdb_call_internal(&detach_call, values, NULL);
+}
+
 /* Returns whether the user owns one of the command's relations, and this region replicates its DDL. */
 bool
 qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block)
@@ -120,8 +152,43 @@ qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block)
 
 	if (traits->locked == NIL || traits->concurrent || !can_prepare())
 		return false;
-	return prepare(traits->locked, oid_array(stops ? traits->locked : NIL, traits->narrows),
-				   traits->destroys ? "destroys" : traits->restricts ? "restricts" : "locks");
+	if (!prepare(traits->locked, oid_array(stops ? traits->locked : NIL, traits->narrows),
+				 traits->destroys ? "destroys" : traits->restricts ? "restricts" : "locks"))
+		return false;
+	if (traits->destroys)
+		prepare_drop(traits);
+	if (traits->detached != NULL)
+		prepare_detach(traits);
+	return true;
+}
+
+static void
+prepare_name(Oid schema, const char *name, Oid relid)
+{
+	Datum		values[] = {
+		ObjectIdGetDatum(GetUserId()), ObjectIdGetDatum(schema), CStringGetTextDatum(name), ObjectIdGetDatum(relid)
+	};
+
+	if (OidIsValid(schema) && can_prepare())
+		qdb_call_internal(&name_call, values, NULL);
+}
+
+/* A table that takes the former name of another one replaces it.  ALTER INDEX can rename a table too. */
+void
+qdb_prepare_name(const Node *statement)
+{
+	const CreateStmt *creation = (const CreateStmt *) statement;
+	const RenameStmt *renaming = (const RenameStmt *) statement;
+
+	if (IsA(statement, CreateStmt) && creation->relation->relpersistence != RELPERSISTENCE_TEMP)
+		prepare_name(RangeVarGetCreationNamespace(creation->relation), creation->relation->relname, InvalidOid);
+	else if (IsA(statement, RenameStmt) &&
+			 (renaming->renameType == OBJECT_TABLE || renaming->renameType == OBJECT_INDEX))
+	{
+		Oid			relid = RangeVarGetRelid(renaming->relation, NoLock, true);
+
+		prepare_name(get_rel_namespace(relid), renaming->newname, relid);
+	}
 }
 
 /* "sources" has the OIDs of tables that the transaction will read for the first time. */

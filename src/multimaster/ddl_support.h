@@ -15,7 +15,9 @@ typedef struct QdbDdlTraits
 {
 	RangeVar   *relation;		/* whose rows the command can restrict */
 	RangeVar   *attached;		/* another one */
+	RangeVar   *detached;		/* a partition of the first */
 	List	   *locked;			/* the relations that it is known to lock */
+	List	   *dropped_columns;	/* their names */
 	bool		restricts;		/* it may reject rows that were valid */
 	bool		destroys;		/* it drops a table or a column */
 	bool		narrows;		/* it concerns only the default partition of
@@ -47,6 +49,7 @@ extern bool qdb_has_multimaster(void);
 extern bool qdb_index_exists(const IndexStmt *statement);
 extern bool qdb_alters_nothing(const AlterTableStmt *statement);
 extern bool qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block);
+extern void qdb_prepare_name(const Node *statement);
 extern void qdb_prepare_copy(const List *sources);
 extern void qdb_prepare_utility(const Node *statement);
 

@@ -94,6 +94,7 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 			break;
 		case AT_DropColumn:
 			traits->destroys = true;
+			traits->dropped_columns = lappend(traits->dropped_columns, action->name);
 			break;
 		case AT_AlterColumnType:
 			traits->restricts = traits->converts = true;
@@ -121,6 +122,7 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 			break;
 		case AT_DetachPartition:
 		case AT_DetachPartitionFinalize:
+			traits->detached = partition->name;
 			traits->concurrent = traits->detaches = partition->concurrent;
 			traits->narrows = true;
 			break;
