@@ -371,7 +371,7 @@ DECLARE
 	s record;
 	entry jsonb;
 	flags text[] := '{local, ended, schemas, computes, converts_alike, regional, restricts_domain, names_time,
-		skips_validation, copies_temporary}';
+		skips_validation, copies_temporary, renames}';
 BEGIN
 	IF NOT quantadb_mm.end_command() OR NOT EXISTS (SELECT FROM quantadb_mm.schemas)
 		OR tg_tag ~
@@ -452,6 +452,12 @@ BEGIN
 	PERFORM quantadb_mm.note_addition(c.oid, 0) FROM pg_event_trigger_ddl_commands() JOIN pg_class c ON c.oid = objid
 	WHERE s.ddl AND command_tag = 'CREATE TABLE' AND NOT relispartition;
 	PERFORM quantadb_mm.note_new(r) FROM unnest(created) r WHERE NOT command ? 'entry';
+
+	-- A copy may be taking the place of its original.
+	IF command ? 'entry' AND command -> 'renames' = 'true' THEN
+		PERFORM quantadb_mm.pass_copied_values(t) FROM quantadb_mm.tables t
+		WHERE kind = 'latest' AND relation IN (SELECT quantadb_mm.leaves(objid) FROM pg_event_trigger_ddl_commands());
+	END IF;
 	IF command ? 'entry' AND created <> '{}' THEN
 		LOCK quantadb_mm.tables IN EXCLUSIVE MODE;		-- see qdb_shared_table_named()
 	END IF;

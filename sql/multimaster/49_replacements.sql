@@ -214,7 +214,8 @@ COMMENT ON FUNCTION quantadb_mm.retire_columns IS 'report the values of some col
 
 CREATE FUNCTION quantadb_mm.may_retire(caller oid, relation oid) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT EXISTS (SELECT FROM pg_class c JOIN quantadb_mm.active_schemas s ON s.name = quantadb_mm.replicated_schema($2)
+	SELECT EXISTS (SELECT FROM pg_class c
+		JOIN quantadb_mm.active_schemas s ON s.name = quantadb_mm.replicated_schema($2)
 		WHERE c.oid = $2 AND relkind IN ('r', 'p') AND pg_has_role(caller, relowner, 'USAGE')
 			AND quantadb_mm.may_write(quantadb_mm.home_of(s.key)))
 $$;
@@ -223,7 +224,8 @@ COMMENT ON FUNCTION quantadb_mm.may_retire IS 'whether a role owns a table, and 
 CREATE FUNCTION quantadb_mm.added_beside(relation oid, without oid[]) RETURNS oid[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT ARRAY(SELECT c.oid FROM quantadb_mm.additions a JOIN pg_class c ON c.oid = a.relation
-		WHERE attnum = 0 AND c.oid <> ALL (without) AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = $1))
+		WHERE attnum = 0 AND c.oid <> ALL (without)
+			AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = $1))
 $$;
 COMMENT ON FUNCTION quantadb_mm.added_beside IS 'the tables that have lately been added to the schema of a table';
 
@@ -271,10 +273,12 @@ BEGIN
 	END IF;
 	FOR former IN
 		DELETE FROM quantadb_mm.former_names f USING pg_class c
-		WHERE c.oid = f.relation AND relnamespace = schema AND f.name = $3 AND quantadb_mm.may_retire(caller, c.oid)
+		WHERE (c.oid, 0) = (f.relation, f.attnum) AND relnamespace = schema AND f.name = $3
+			AND quantadb_mm.may_retire(caller, c.oid)
 		RETURNING f.*
 	LOOP
-		tables := ARRAY(SELECT t FROM quantadb_mm.tables t WHERE relation IN (SELECT quantadb_mm.leaves(former.relation))
+		tables := ARRAY(SELECT t FROM quantadb_mm.tables t
+			WHERE relation IN (SELECT quantadb_mm.leaves(former.relation))
 			ORDER BY id);
 		CONTINUE WHEN former.relation = successor OR former.renamed_at < now() - span AND NOT EXISTS (
 			SELECT FROM unnest(tables) t CROSS JOIN quantadb_mm.peers r
@@ -289,8 +293,30 @@ BEGIN
 			WHERE (relation, attnum) = (successor, 0) AND quantadb_mm.is_own(a.xmin)) THEN
 		DELETE FROM quantadb_mm.former_names WHERE ctid IN (SELECT ctid FROM quantadb_mm.former_names
 			WHERE relation NOT IN (SELECT oid FROM pg_class) FOR UPDATE SKIP LOCKED);
-		INSERT INTO quantadb_mm.former_names SELECT oid, relname, clock_timestamp() FROM pg_class WHERE oid = successor;
+		INSERT INTO quantadb_mm.former_names
+		SELECT oid, 0, relname, clock_timestamp() FROM pg_class WHERE oid = successor;
 	END IF;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.prepare_name IS 'before a table gets a name, stop the one that has had it';
+
+-- The rename of the old column has stopped the table already.
+CREATE FUNCTION quantadb_mm.prepare_column_name(caller oid, relation oid, old text, new text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	replaced text[];
+BEGIN
+	IF NOT quantadb_mm.may_retire(caller, relation) THEN
+		RETURN;
+	END IF;
+	WITH taken AS (
+		DELETE FROM quantadb_mm.former_names f WHERE f.relation = $2 AND attnum <> 0 AND name = $4 RETURNING attnum)
+	SELECT array_agg(attname) INTO replaced FROM taken JOIN pg_attribute USING (attnum)
+	WHERE attrelid = $2 AND attname <> $3;
+	PERFORM quantadb_mm.retire_columns(relation, replaced) WHERE replaced IS NOT NULL;
+	INSERT INTO quantadb_mm.former_names
+	SELECT attrelid, attnum, attname, clock_timestamp() FROM pg_attribute WHERE attrelid = $2 AND attname = $3;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.prepare_column_name IS
+	'before a column gets the former name of another, report the values that it may lack';

@@ -243,6 +243,7 @@ describe_command(const QdbDdlTraits *traits)
 	appendStringInfoChar(object, '}');
 	append_flag(object, "computes", traits->computes);
 	append_flag(object, "converts_alike", traits->converts_alike);
+	append_flag(object, "renames", traits->renames);
 	append_flag(object, "regional", traits->regional);
 	append_flag(object, "restricts_domain", traits->restricts_domain);
 	append_flag(object, "names_time", traits->names_time);
@@ -276,7 +277,7 @@ prepare_command(const Node *statement, QdbDdlTraits *traits)
 		traits->relation = NULL;
 	else if (qdb_prepare_ddl(traits, current->in_block) && traits->converts)
 		traits->converts_alike = qdb_converts_alike((const AlterTableStmt *) statement, current->source);
-	qdb_prepare_name(statement);
+	qdb_prepare_name(statement, traits);
 }
 
 /* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */

@@ -40,6 +40,9 @@ static QdbStatement detach_call = {
 static QdbStatement name_call = {
 	"SELECT quantadb_mm.prepare_name($1, $2, $3, $4)", 4, (const Oid[]) {OIDOID, OIDOID, TEXTOID, OIDOID}
 };
+static QdbStatement column_name_call = {
+	"SELECT quantadb_mm.prepare_column_name($1, $2, $3, $4)", 4, (const Oid[]) {OIDOID, OIDOID, TEXTOID, TEXTOID}
+};
 static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
 
 /* In a database without the extension, any role with CREATE could make a schema and functions with our names. */
@@ -173,17 +176,30 @@ prepare_name(Oid schema, const char *name, Oid relid)
 		qdb_call_internal(&name_call, values, NULL);
 }
 
-/* A table that takes the former name of another one replaces it.  ALTER INDEX can rename a table too. */
+static void
+prepare_column_name(const RenameStmt *statement)
+{
+	Datum		values[] = {
+		ObjectIdGetDatum(GetUserId()), ObjectIdGetDatum(RangeVarGetRelid(statement->relation, NoLock, true)),
+		CStringGetTextDatum(statement->subname), CStringGetTextDatum(statement->newname)
+	};
+
+	if (can_prepare())
+		qdb_call_internal(&column_name_call, values, NULL);
+}
+
+/* A table or a column that takes the former name of another one replaces it. */
 void
-qdb_prepare_name(const Node *statement)
+qdb_prepare_name(const Node *statement, const QdbDdlTraits *traits)
 {
 	const CreateStmt *creation = (const CreateStmt *) statement;
 	const RenameStmt *renaming = (const RenameStmt *) statement;
 
 	if (IsA(statement, CreateStmt) && creation->relation->relpersistence != RELPERSISTENCE_TEMP)
 		prepare_name(RangeVarGetCreationNamespace(creation->relation), creation->relation->relname, InvalidOid);
-	else if (IsA(statement, RenameStmt) &&
-			 (renaming->renameType == OBJECT_TABLE || renaming->renameType == OBJECT_INDEX))
+	else if (IsA(statement, RenameStmt) && renaming->renameType == OBJECT_COLUMN)
+		prepare_column_name(renaming);
+	else if (traits->renames)
 	{
 		Oid			relid = RangeVarGetRelid(renaming->relation, NoLock, true);
 

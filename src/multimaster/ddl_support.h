@@ -24,6 +24,7 @@ typedef struct QdbDdlTraits
 								 * the first locked relation */
 	bool		concurrent;		/* it commits before it ends */
 	bool		detaches;
+	bool		renames;		/* a table, which ALTER INDEX can do too */
 	bool		converts;		/* it changes the type of a column */
 	bool		converts_alike; /* set by the caller; see ddl_values.c */
 	bool		computes;		/* it gives a column new values with USING */
@@ -49,7 +50,7 @@ extern bool qdb_has_multimaster(void);
 extern bool qdb_index_exists(const IndexStmt *statement);
 extern bool qdb_alters_nothing(const AlterTableStmt *statement);
 extern bool qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block);
-extern void qdb_prepare_name(const Node *statement);
+extern void qdb_prepare_name(const Node *statement, const QdbDdlTraits *traits);
 extern void qdb_prepare_copy(const List *sources);
 extern void qdb_prepare_utility(const Node *statement);
 

@@ -224,7 +224,12 @@ qdb_examine_ddl(Node *statement)
 	else if (IsA(statement, DropStmt))
 		examine_drop((DropStmt *) statement, &traits);
 	else if (IsA(statement, RenameStmt))
-		traits.restricts = ((RenameStmt *) statement)->renameType == OBJECT_COLUMN;
+	{
+		ObjectType	type = ((RenameStmt *) statement)->renameType;
+
+		traits.restricts = type == OBJECT_COLUMN;
+		traits.renames = type == OBJECT_TABLE || type == OBJECT_INDEX;
+	}
 	else if (IsA(statement, AlterSeqStmt))
 		traits.regional = restarts(((AlterSeqStmt *) statement)->options);
 	else if (IsA(statement, AlterDomainStmt))

@@ -15,7 +15,8 @@ CREATE SEQUENCE app.numbers;
 CREATE SEQUENCE app.small MAXVALUE 30000;
 CREATE TABLE app.a (id bigint PRIMARY KEY, stamp bigint UNIQUE);
 CREATE TABLE app.b (id bigint PRIMARY KEY, v int UNIQUE);
-CREATE TABLE app.invoices (id int PRIMARY KEY, code text UNIQUE DEFAULT 'I' || lpad(nextval('app.numbers')::text, 8, '0'));
+CREATE TABLE app.invoices (id int PRIMARY KEY,
+	code text UNIQUE DEFAULT 'I' || lpad(nextval('app.numbers')::text, 8, '0'));
 SQL
 $p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', ddl => true)", timeout => 300);
 $p->sql('eu', <<'SQL');

@@ -8,10 +8,14 @@ CREATE TABLE quantadb_mm.additions (
 ALTER TABLE quantadb_mm.additions REPLICA IDENTITY FULL;
 COMMENT ON TABLE quantadb_mm.additions IS 'tables and columns that replicated DDL has added lately';
 
-CREATE TABLE quantadb_mm.former_names (relation oid NOT NULL, name text NOT NULL, renamed_at timestamptz NOT NULL);
+CREATE TABLE quantadb_mm.former_names (
+	relation oid NOT NULL,
+	attnum int NOT NULL,			-- 0 for the table itself
+	name text NOT NULL,
+	renamed_at timestamptz NOT NULL);
 ALTER TABLE quantadb_mm.former_names REPLICA IDENTITY FULL;
 COMMENT ON TABLE quantadb_mm.former_names IS
-	'names that tables have lost through replicated DDL, and no other has taken';
+	'names that tables and columns have lost through replicated DDL, and no other has taken';
 
 CREATE TABLE quantadb_mm.late_writes (
 	table_id int NOT NULL,
