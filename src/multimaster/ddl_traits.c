@@ -94,6 +94,7 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 			break;
 		case AT_DropColumn:
 			traits->destroys = true;
+			traits->dropped_columns = lappend(traits->dropped_columns, action->name);
 			break;
 		case AT_AlterColumnType:
 			traits->restricts = traits->converts = true;
@@ -121,6 +122,7 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 			break;
 		case AT_DetachPartition:
 		case AT_DetachPartitionFinalize:
+			traits->detached = partition->name;
 			traits->concurrent = traits->detaches = partition->concurrent;
 			traits->narrows = true;
 			break;
@@ -222,7 +224,12 @@ qdb_examine_ddl(Node *statement)
 	else if (IsA(statement, DropStmt))
 		examine_drop((DropStmt *) statement, &traits);
 	else if (IsA(statement, RenameStmt))
-		traits.restricts = ((RenameStmt *) statement)->renameType == OBJECT_COLUMN;
+	{
+		ObjectType	type = ((RenameStmt *) statement)->renameType;
+
+		traits.restricts = type == OBJECT_COLUMN;
+		traits.renames = type == OBJECT_TABLE || type == OBJECT_INDEX;
+	}
 	else if (IsA(statement, AlterSeqStmt))
 		traits.regional = restarts(((AlterSeqStmt *) statement)->options);
 	else if (IsA(statement, AlterDomainStmt))
