@@ -148,7 +148,9 @@ plan_search(Search *search, const char *conninfo, const PQconninfoOption *option
 	const char *user_options = qdb_conninfo_value(options, "options");
 
 	search->count = count_hosts(options);
-	search->options = psprintf("%s %s", user_options != NULL ? user_options : "", SESSION_OPTIONS);
+
+	/* The connection string can choose a role, but the database's owner cannot. */
+	search->options = psprintf("-c role=none %s %s", user_options != NULL ? user_options : "", SESSION_OPTIONS);
 	initStringInfo(&search->failures);
 	for (int i = 0; i < search->count; i++)
 	{

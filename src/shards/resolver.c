@@ -116,9 +116,10 @@ qdb_shard_resolver_main(Datum arg)
 
 	pqsignal(SIGTERM, die);
 	BackgroundWorkerUnblockSignals();
-	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 
 	/* The owner of the database may have set other defaults. */
+	SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
+	BackgroundWorkerInitializeConnectionByOid(DatumGetObjectId(arg), InvalidOid, 0);
 	override("search_path", "pg_catalog");
 	override("default_transaction_isolation", "read committed");
 	override("default_transaction_read_only", "off");
