@@ -133,6 +133,8 @@ shmem_startup(void)
 	qdb_shmem_startup();
 	qdb_wal_repair_shmem_startup();
 	qdb_routed_shmem(true);
+	if (!IsUnderPostmaster && qdb_shared->member)
+		qdb_require_tablespaces();
 	qdb_call_features(shmem_startup);
 	if (!IsUnderPostmaster)
 	{

@@ -131,6 +131,12 @@ extern void qdb_replay_nothing(void);
 extern void qdb_install_tablespaces(void);
 
 /*
+ * In a member's postmaster, before anything examines the relations: FATAL if a tablespace is not mounted.  Replay or
+ * a repair would fill the directory below the mount point, and a later mount would bring back outdated pages.
+ */
+extern void qdb_require_tablespaces(void);
+
+/*
  * Chooses and makes the folder (MAXPGPATH bytes) of a tablespace that is new here; logs where it
  * is another one than the location.
  */

@@ -11,7 +11,7 @@
  * them write to the same files.  The same holds for a backup that is restored
  * beside its original.
  *
- * Process: startup (redo), resync (when planning a rewind).
+ * Process: startup (redo), resync (when planning a rewind), postmaster (before recovery).
  *
  *-------------------------------------------------------------------------
  */
@@ -21,14 +21,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "access/xlog.h"
+#include "catalog/pg_control.h"
 #include "commands/tablespace.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
 #include "miscadmin.h"
+#include "storage/fd.h"
 
 #include "base/datadir/file.h"
 #include "base/datadir/seed.h"
+#include "base/settings/limit_change.h"
 #include "failover/failover.h"
+#include "failover/own_wal.h"
 #include "server/hooks.h"
 
 /*
@@ -156,6 +161,61 @@ redo_tablespace(XLogReaderState *record)
 		create_tablespace(create->ts_id, create->ts_path);
 	else
 		next_rmgr->rm_redo(record);
+}
+
+/* A crash in the middle of CREATE or DROP TABLESPACE can leave a link without its directory. */
+static bool
+recovery_creates_or_drops(Oid oid)
+{
+	const CheckPoint *checkpoint = &qdb_control_file()->checkPointCopy;
+	QdbWalPath *path = qdb_local_wal_path(qdb_newest_timeline(checkpoint->ThisTimeLineID));
+	XLogReaderState *reader;
+	bool		found = false;
+	XLogRecPtr	redo = checkpoint->redo;
+	uint32		high;
+	uint32		low;
+	char	   *message;
+
+	if (path == NULL)
+		return false;
+	if (qdb_scan_file(BACKUP_LABEL_FILE, false, "START WAL LOCATION: %X/%X", &high, &low) == 2)
+		redo = (uint64) high << 32 | low;
+	reader = qdb_wal_reader(path);
+	XLogBeginRead(reader, qdb_record_start(redo));
+
+	/* Both records begin with the OID. */
+	while (!found && XLogReadRecord(reader, &message) != NULL)
+		found = XLogRecGetRmid(reader) == RM_TBLSPC_ID && *(const Oid *) XLogRecGetData(reader) == oid;
+	qdb_wal_reader_free(reader);
+	return found;
+}
+
+void
+qdb_require_tablespaces(void)
+{
+	DIR		   *dir;
+	const struct dirent *entry;
+
+	if (!IsPostmasterEnvironment || qdb_shared->removed || qdb_is_witness())
+		return;
+
+	/* A clone repairs the loss of this directory. */
+	if ((dir = AllocateDir("pg_tblspc")) == NULL)
+		return;
+	while ((entry = ReadDirExtended(dir, "pg_tblspc", LOG)) != NULL)
+	{
+		char		path[MAXPGPATH];
+		Oid			oid = atooid(entry->d_name);
+
+		snprintf(path, sizeof(path), "pg_tblspc/%u/%s", oid, TABLESPACE_VERSION_DIRECTORY);
+		if (OidIsValid(oid) && strspn(entry->d_name, "0123456789") == strlen(entry->d_name) &&
+			qdb_file_presence(path) == QDB_ABSENT && !recovery_creates_or_drops(oid))
+			ereport(FATAL,
+					(errcode(ERRCODE_UNDEFINED_FILE),
+					 errmsg("[storage] directory \"%s\" of tablespace %u does not exist", path, oid),
+					 errhint("Mount the file system of the tablespace, and start the server again. If its files are lost for good, create that directory, and the node is repaired from the other members.")));
+	}
+	FreeDir(dir);
 }
 
 void
