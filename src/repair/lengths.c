@@ -11,9 +11,14 @@
  */
 #include "repair/lengths.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "access/xlog.h"
+#include "miscadmin.h"
 #include "storage/fd.h"
+#include "utils/wait_event.h"
 
 #include "base/datadir/file.h"
 #include "server/files.h"
@@ -138,10 +143,49 @@ is_unlogged(const QdbLength *length)
 	return qdb_file_presence(path) == QDB_PRESENT;
 }
 
+/* A checkpoint syncs only what was written before it has written its last buffer. */
+static bool
+checkpoint_will_sync(XLogRecPtr redo)
+{
+	uint32		between_writes = WAIT_EVENT_CHECKPOINT_WRITE_DELAY;
+
+	return qdb_any_process_waits(&between_writes, 1) && GetRedoRecPtr() == redo;
+}
+
+/* Makes the blocks from this one on durable.  Returns false if a file cannot be opened, as after a drop. */
+static bool
+sync_growth(const QdbLength *length, BlockNumber from)
+{
+	for (uint32 segment = from / RELSEG_SIZE; segment <= (length->blocks - 1) / RELSEG_SIZE; segment++)
+	{
+		char		path[MAXPGPATH];
+		int			fd;
+
+		qdb_relation_path(length->database, length->tablespace, length->relation, MAIN_FORKNUM, segment,
+						  path, sizeof(path));
+		if ((fd = BasicOpenFile(path, O_RDWR | PG_BINARY)) < 0)
+			return false;
+
+		/* The checkpointer might not see the failure again (postgres.md 78). */
+		if (pg_fsync(fd) != 0)
+			ereport(data_sync_elevel(ERROR),
+					(errcode_for_file_access(), errmsg("could not fsync file \"%s\": %m", path)));
+		close(fd);
+	}
+	return true;
+}
+
 void
 qdb_measure_again(QdbLength *length, const QdbRedoPoints *redo, bool is_start)
 {
+	BlockNumber before = length->blocks;
+
 	(is_start ? qdb_check_length : qdb_renew_length) (length, count_blocks(length), redo);
+
+	/* A power failure must not look like damage, or it could leave no member that can be elected. */
+	if (length->blocks > before && enableFsync && !checkpoint_will_sync(redo->begun) && !is_unlogged(length) &&
+		!sync_growth(length, before))
+		qdb_shorten_length(length, before);
 
 	/* Recovery empties such a relation, and no other member has its contents. */
 	if (qdb_has_lost_blocks(length) && is_unlogged(length))

@@ -10,6 +10,8 @@
 
 #include "repair/repair.h"
 
+#include "catalog/pg_control.h"
+
 #include "core/repair/length.h"
 
 /* The format of quantadb/lengths.  The entries are sorted. */
@@ -40,6 +42,9 @@ extern void qdb_void_lengths(void);
 extern QdbLengths *qdb_add_new_relations(const QdbLengths *lengths);
 extern QdbLength *qdb_find_length(QdbLengths *lengths, const QdbLength *key);
 extern void qdb_measure_again(QdbLength *length, const QdbRedoPoints *redo, bool is_start);
+
+/* ---- old_lengths.c ---- */
+extern QdbLengths *qdb_advance_lengths(const QdbLengths *old, const CheckPoint *checkpoint);
 
 /* ---- short_files.c ---- */
 extern void qdb_install_length_check(void);

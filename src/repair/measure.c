@@ -20,6 +20,7 @@
 #include "base/settings/limit_change.h"
 
 #define FILES_PER_STEP		256
+#define STEP_US				INT64CONST(20000)
 #define SUSPECTS_AT_ONCE	32
 #define URGENT_RETRY_US		INT64CONST(200000)
 #define RETRY_US			INT64CONST(10000000)
@@ -116,9 +117,14 @@ static void
 measure_some(void)
 {
 	QdbLengths *lengths = this_round.lengths;
+	int64		until_us = qdb_now_us() + STEP_US;
 
 	for (int i = 0; i < FILES_PER_STEP && this_round.measured < lengths->count; i++)
+	{
 		qdb_measure_again(&lengths->entries[this_round.measured++], &this_round.redo, false);
+		if (qdb_now_us() > until_us)
+			break;
+	}
 	if (this_round.measured < lengths->count)
 		return;
 	lengths->redo = Max(lengths->redo, this_round.redo.begun);

@@ -19,7 +19,6 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_control.h"
-#include "catalog/pg_tablespace_d.h"
 #include "catalog/storage_xlog.h"
 #include "commands/dbcommands_xlog.h"
 #include "miscadmin.h"
@@ -153,14 +152,6 @@ measure_at_exit(int code, Datum arg)
 	qdb_store_lengths(lengths);
 }
 
-/* Its file system is not mounted, or it has been dropped.  No query can get a wrong answer from it. */
-static bool
-lacks_tablespace(Oid tablespace)
-{
-	return tablespace != DEFAULTTABLESPACE_OID && tablespace != GLOBALTABLESPACE_OID &&
-		qdb_file_presence(psprintf("pg_tblspc/%u/%s", tablespace, TABLESPACE_VERSION_DIRECTORY)) == QDB_ABSENT;
-}
-
 static void
 share_result(const QdbLengths *lengths)
 {
@@ -176,9 +167,8 @@ static void
 check_files(const ControlFileData *control)
 {
 	QdbLengths *lengths = qdb_load_lengths();
-	QdbRedoPoints redo = {lengths->redo, control->checkPointCopy.redo, control->checkPointCopy.redo};
-	Oid			tablespace = InvalidOid;
-	bool		is_skipped = false;
+	QdbLengths *advanced;
+	QdbRedoPoints redo = {.begun = control->checkPointCopy.redo,.completed = control->checkPointCopy.redo};
 	bool		has_lost_blocks = false;
 
 	if (qdb_file_exists(QDB_CLONE_DONE) && qdb_file_exists(BACKUP_LABEL_FILE))
@@ -186,21 +176,18 @@ check_files(const ControlFileData *control)
 		*lengths = (QdbLengths) {0};
 		qdb_store_lengths(lengths);
 	}
+	if ((advanced = qdb_advance_lengths(lengths, &control->checkPointCopy)) != NULL)
+		lengths = advanced;
+	redo.measured = lengths->redo;
 	for (uint32 i = 0; i < lengths->count; i++)
 	{
-		QdbLength  *length = &lengths->entries[i];
-
-		if (length->tablespace != tablespace)
-			is_skipped = lacks_tablespace(tablespace = length->tablespace);
-		if (!is_skipped)
-			qdb_measure_again(length, &redo, true);
-		has_lost_blocks |= qdb_has_lost_blocks(length);
+		qdb_measure_again(&lengths->entries[i], &redo, true);
+		has_lost_blocks |= qdb_has_lost_blocks(&lengths->entries[i]);
 	}
-	if (has_lost_blocks)
-	{
+	if (has_lost_blocks || advanced != NULL)
 		qdb_store_lengths(lengths);
+	if (has_lost_blocks)
 		share_result(lengths);
-	}
 	qdb_publish_lengths(has_lost_blocks ? at_start : lengths);
 }
 

@@ -192,6 +192,20 @@ lost_blocks_are_kept_until_they_are_explained(void)
 	CHECK(has_lost(length, 7, 30, false));
 }
 
+static void
+wal_brings_old_lengths_up_to_date(void)
+{
+	QdbLength	length = {.blocks = 10,.earlier = 10};
+
+	qdb_extend_length(&length, 20);
+	qdb_extend_length(&length, 3);
+	CHECK(has_lost(at_start(length, 10, 200, 200), 10, 20, true));
+	qdb_shorten_length(&length, 5);
+	qdb_shorten_length(&length, 8);
+	CHECK(has_lost(at_start(length, 5, 200, 200), 0, 0, false));
+	CHECK(has_lost(at_start(length, 4, 200, 200), 4, 5, true));
+}
+
 static const Test tests[] = {
 	TEST(errors_name_pages_in_any_word_order),
 	TEST(a_copy_fits_its_frame),
@@ -202,6 +216,7 @@ static const Test tests[] = {
 	TEST(a_missing_block_is_not_dismissed_too_early),
 	TEST(a_start_expects_only_durable_blocks),
 	TEST(lost_blocks_are_kept_until_they_are_explained),
+	TEST(wal_brings_old_lengths_up_to_date),
 };
 
 int

@@ -37,6 +37,20 @@ qdb_add_lost_blocks(QdbLength *length, uint32_t from, uint32_t upto, bool is_une
 	length->is_unexplained |= is_unexplained;
 }
 
+void
+qdb_extend_length(QdbLength *length, uint32_t blocks)
+{
+	if (blocks > length->blocks)
+		length->blocks = blocks;
+}
+
+void
+qdb_shorten_length(QdbLength *length, uint32_t blocks)
+{
+	length->blocks = least(length->blocks, blocks);
+	length->earlier = least(length->earlier, blocks);
+}
+
 static uint32_t
 durable_blocks(const QdbLength *length, const QdbRedoPoints *redo)
 {
@@ -48,8 +62,7 @@ qdb_check_length(QdbLength *length, uint32_t blocks, const QdbRedoPoints *redo)
 {
 	/* Recovery does not see what was dropped between older lengths and its redo point. */
 	qdb_add_lost_blocks(length, blocks, durable_blocks(length, redo), redo->measured >= redo->completed);
-	length->blocks = least(length->blocks, blocks);
-	length->earlier = least(length->earlier, blocks);
+	qdb_shorten_length(length, blocks);
 }
 
 void

@@ -4,8 +4,8 @@
  *		Decide whether the file of a relation has lost its end.
  *
  * PostgreSQL takes a short file for a small relation.  So a member measures its relations when a checkpoint begins.
- * That checkpoint makes the lengths durable, and recovery replays every later truncation or drop.  If a file is shorter
- * at a start, and replay does not explain that, it has lost blocks (I32).
+ * That checkpoint makes the lengths durable, or else the member does, and recovery replays every later truncation or
+ * drop.  If a file is shorter at a start, and replay does not explain that, it has lost blocks (I32).
  *
  * A running server also finds shorter files, but cannot tell them from truncated and dropped ones.  In both cases, the
  * other members have the last word.
@@ -55,6 +55,10 @@ extern void qdb_check_length(QdbLength *length, uint32_t blocks, const QdbRedoPo
 
 /* The file has "blocks" while the server runs, or after its shutdown. */
 extern void qdb_renew_length(QdbLength *length, uint32_t blocks, const QdbRedoPoints *redo);
+
+/* A WAL record shows that the file has at least, or at most, this length. */
+extern void qdb_extend_length(QdbLength *length, uint32_t blocks);
+extern void qdb_shorten_length(QdbLength *length, uint32_t blocks);
 
 /* The blocks from this one on are not lost: WAL has removed them, or they have been checked. */
 extern void qdb_explain_blocks(QdbLength *length, uint32_t from);
