@@ -200,7 +200,7 @@ qdb_require_tablespaces(void)
 		return;
 
 	/* A clone repairs the loss of this directory. */
-	if ((dir = AllocateDir("pg_tblspc")) == NULL)
+	if ((dir = AllocateDir("pg_tblspc")) == NULL && errno == ENOENT)
 		return;
 	while ((entry = ReadDirExtended(dir, "pg_tblspc", LOG)) != NULL)
 	{

@@ -15,8 +15,8 @@ my $killer = $c->preload_library('killer');
 for my $i ($c->all)
 {
 	my ($shim, @variables) = ChaosDisk::environment($c, $c->node($i), "$FindBin::Bin/../../chaos");
-	$c->node($i)->{env} =
-	  [ "$shim $killer", @variables, 'QDB_KILL_AT=rename lengths', "QDB_KILL_ARMED=$c->{dir}/armed$i", 'QDB_KILL_STOPS=1' ];
+	push @variables, 'QDB_KILL_AT=rename lengths', "QDB_KILL_ARMED=$c->{dir}/armed$i", 'QDB_KILL_STOPS=1';
+	$c->node($i)->{env} = [ "$shim $killer", @variables ];
 }
 $c->create_first(1);
 $c->init(1);
