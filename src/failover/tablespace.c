@@ -202,7 +202,7 @@ qdb_require_tablespaces(void)
 	/* A clone repairs the loss of this directory. */
 	if ((dir = AllocateDir("pg_tblspc")) == NULL && errno == ENOENT)
 		return;
-	while ((entry = ReadDirExtended(dir, "pg_tblspc", LOG)) != NULL)
+	while ((entry = ReadDir(dir, "pg_tblspc")) != NULL)
 	{
 		char		path[MAXPGPATH];
 		Oid			oid = atooid(entry->d_name);
