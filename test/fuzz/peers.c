@@ -308,6 +308,7 @@ feeds(const uint8_t *data, size_t size)
 	SAME_PREFIX(feed_request, QdbFeedRequest);
 	SAME_PREFIX(feed_position, QdbFeedPosition);
 	SAME_PREFIX(feed_hold, QdbFeedHold);
+	SAME_PREFIX(feed_floor, QdbReadFloor);
 	SAME_PREFIX(feed_view, QdbFeedView);
 }
 

@@ -174,6 +174,18 @@ what_one_session_has_read_binds_all(void)
 }
 
 static void
+the_routers_of_a_node_have_one_floor(void)
+{
+	QdbReadFloor floor = {2, {2, 80}, {2, 60}};
+
+	qdb_merge_read_floors(&floor, &(QdbReadFloor) {2, {2, 70}, {2, 70}});
+	qdb_merge_read_floors(&floor, &(QdbReadFloor) {1, {1, 90}, {1, 90}});
+	CHECK(floor.position.lsn == 80 && floor.shown.lsn == 70);
+	qdb_merge_read_floors(&floor, &(QdbReadFloor) {3, {3, 55}, {3, 50}});
+	CHECK(floor.epoch == 3 && floor.position.lsn == 55 && floor.shown.lsn == 50 && floor.shown.timeline == 3);
+}
+
+static void
 exclusive_locks_are_found(void)
 {
 	static QdbLockLog log;
@@ -220,6 +232,7 @@ static const Test tests[] = {
 	TEST(state_stays_on_the_primary),
 	TEST(the_floor_follows_the_latest_primary),
 	TEST(what_one_session_has_read_binds_all),
+	TEST(the_routers_of_a_node_have_one_floor),
 	TEST(exclusive_locks_are_found),
 	TEST(only_listed_functions_run),
 	TEST(the_primary_precedes_a_distant_replica),

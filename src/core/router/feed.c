@@ -58,6 +58,20 @@ walk_hold(QdbWalker *w, void *fields)
 }
 
 static void
+walk_floor(QdbWalker *w, void *fields)
+{
+	QdbReadFloor *floor = fields;
+
+	qdb_walk_format(w, QDB_FEED_FORMAT);
+	qdb_walk_u64(w, &floor->epoch);
+	qdb_walk_u32(w, &floor->position.timeline);
+	qdb_walk_u64(w, &floor->position.lsn);
+	qdb_walk_u32(w, &floor->shown.timeline);
+	qdb_walk_u64(w, &floor->shown.lsn);
+	skip_later_fields(w);
+}
+
+static void
 walk_member(QdbWalker *w, QdbMember *member, QdbFeedRoute *route)
 {
 	qdb_walk_u64(w, &member->id);
@@ -151,6 +165,18 @@ bool
 qdb_feed_hold_decode(const uint8_t *buf, uint32_t len, QdbFeedHold *hold)
 {
 	return qdb_decode(walk_hold, buf, len, hold, sizeof(*hold));
+}
+
+bool
+qdb_feed_floor_encode(const QdbReadFloor *floor, uint8_t *buf, uint32_t *len)
+{
+	return qdb_encode(walk_floor, floor, buf, len);
+}
+
+bool
+qdb_feed_floor_decode(const uint8_t *buf, uint32_t len, QdbReadFloor *floor)
+{
+	return qdb_decode(walk_floor, buf, len, floor, sizeof(*floor));
 }
 
 bool

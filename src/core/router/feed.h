@@ -13,6 +13,7 @@
 #ifndef QDB_CORE_ROUTER_FEED_H
 #define QDB_CORE_ROUTER_FEED_H
 
+#include "core/router/split.h"
 #include "core/state/state.h"
 
 #define QDB_FEED_FORMAT		1
@@ -25,6 +26,7 @@
 #define QDB_FEED_CANCEL		'C' /* a cancel key, for an earlier router */
 #define QDB_FEED_LOG		'L' /* a log message of an earlier router */
 #define QDB_FEED_HOLD		'H' /* to and from an earlier router, since 0.5.0 */
+#define QDB_FEED_FLOOR		'R' /* likewise; a QdbReadFloor */
 
 typedef struct QdbFeedRequest
 {
@@ -74,6 +76,8 @@ extern bool qdb_feed_position_encode(const QdbFeedPosition *position, uint8_t *b
 extern bool qdb_feed_position_decode(const uint8_t *buf, uint32_t len, QdbFeedPosition *position);
 extern bool qdb_feed_hold_encode(const QdbFeedHold *hold, uint8_t *buf, uint32_t *len);
 extern bool qdb_feed_hold_decode(const uint8_t *buf, uint32_t len, QdbFeedHold *hold);
+extern bool qdb_feed_floor_encode(const QdbReadFloor *floor, uint8_t *buf, uint32_t *len);
+extern bool qdb_feed_floor_decode(const uint8_t *buf, uint32_t len, QdbReadFloor *floor);
 extern bool qdb_feed_view_encode(const QdbFeedView *view, uint8_t *buf, uint32_t *len);
 extern bool qdb_feed_view_decode(const uint8_t *buf, uint32_t len, QdbFeedView *view);
 

@@ -206,6 +206,14 @@ qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading)
 	qdb_raise_read_floor(floor, floor->epoch, reading->position);
 }
 
+void
+qdb_merge_read_floors(QdbReadFloor *floor, const QdbReadFloor *other)
+{
+	qdb_raise_read_floor(floor, other->epoch, other->position);
+	if (other->epoch == floor->epoch && other->shown.lsn > floor->shown.lsn)
+		floor->shown = other->shown;
+}
+
 bool
 qdb_has_reached(QdbCommitEnd replayed, QdbCommitEnd wanted)
 {

@@ -115,6 +115,7 @@ typedef struct QdbReadFloor
 
 extern void qdb_raise_read_floor(QdbReadFloor *floor, uint64_t epoch, QdbCommitEnd position);
 extern void qdb_note_shown(QdbReadFloor *floor, const QdbReading *reading);
+extern void qdb_merge_read_floors(QdbReadFloor *floor, const QdbReadFloor *other);
 extern bool qdb_has_reached(QdbCommitEnd replayed, QdbCommitEnd wanted);
 
 #endif							/* QDB_CORE_ROUTER_SPLIT_H */

@@ -524,6 +524,7 @@ qdb_run_router(void (*release) (void))
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events),
 					   Max(qdb_next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
+		qdb_hear_other_routers();
 		for (int i = 0; i < n; i++)
 		{
 			dispatch(events[i].data.ptr, events[i].events);

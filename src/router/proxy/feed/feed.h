@@ -40,6 +40,15 @@ extern const char *qdb_feed_failure(void);	/* NULL if a feed works */
 extern int	qdb_feed_can_lose(uint64 member);	/* -1 if its feed does not
 												 * work */
 
+/* ---- predecessor.c: in all routers of a node, which keep one floor for the route auto ---- */
+extern QdbReadFloor qdb_router_floor;
+
+/* Must be called after the floor has risen, before a client can learn why. */
+extern void qdb_share_read_floor(void);
+
+/* Must be called between epoll_wait() and its events, which may be requests that depend on another router's floor. */
+extern void qdb_hear_other_routers(void);
+
 /* ---- predecessor.c: in the router of the running server ---- */
 extern void qdb_note_own_cluster(const char *id);
 extern void qdb_serve_predecessors(bool state_changed);

@@ -7,6 +7,9 @@
  * keeps the sessions that it has, whichever library it runs.  The successor sends it the feed and cancel
  * requests, and writes its log messages.  It also passes on the holds of a cluster that sleeps (hold.c).
  *
+ * An application's connections are spread over both, so they tell each other what sessions with the route auto have
+ * seen.  The successor passes that on to its other predecessors.
+ *
  * They meet at a Unix socket in the abstract namespace, so there is no file that a backup could copy or
  * a clone could remove.  Such a socket has no permissions, so both ends check the peer's user ID.
  *
@@ -37,11 +40,14 @@ typedef struct HoldAnswer
 	QdbFeedHold last;
 } HoldAnswer;
 
+QdbReadFloor qdb_router_floor;
+
 static QdbSocket listener = {.fd = -1};
 static QdbSocket predecessors[MAX_PREDECESSORS];
 static int	npredecessors = 0;	/* including closed ones */
 static QdbSocket successor = {.fd = -1};
 static bool successor_is_current = false;	/* its last view was adopted */
+static QdbReadFloor shared_floor;	/* as last sent */
 static QdbBuffer unsent_log;
 static QdbFeedHold hold_order;
 static HoldAnswer hold_answers[MAX_PREDECESSORS];
@@ -148,6 +154,33 @@ send_hold(QdbSocket *socket, const QdbFeedHold *hold)
 	flush(socket);
 }
 
+/* The socket is not closed here, because a caller may be handling one of its messages. */
+static void
+send_floor(QdbSocket *socket)
+{
+	uint8		body[2 * sizeof(QdbReadFloor)];
+	uint32		length = sizeof(body);
+
+	if (socket->fd < 0 || !qdb_feed_floor_encode(&qdb_router_floor, body, &length))
+		return;
+	qdb_buffer_add_message(&socket->out, QDB_FEED_FLOOR, body, length);
+	qdb_socket_flush(socket);
+	qdb_socket_watch(socket, true);
+}
+
+void
+qdb_share_read_floor(void)
+{
+	if ((npredecessors == 0 && successor.fd < 0) ||
+		(shared_floor.epoch == qdb_router_floor.epoch && shared_floor.position.lsn == qdb_router_floor.position.lsn &&
+		 shared_floor.shown.lsn == qdb_router_floor.shown.lsn))
+		return;
+	shared_floor = qdb_router_floor;
+	send_floor(&successor);
+	for (int i = 0; i < npredecessors; i++)
+		send_floor(&predecessors[i]);
+}
+
 void
 qdb_order_hold(bool watching, uint64 wanted)
 {
@@ -231,6 +264,7 @@ accept_predecessor(void)
 		hold_answers[i] = (HoldAnswer) {.asked_us = qdb_router_now_us};
 		qdb_serve_predecessors(true);
 		send_hold(&predecessors[i], &hold_order);
+		send_floor(&predecessors[i]);
 	}
 	else if (i == MAX_PREDECESSORS || errno == EMFILE || errno == ENFILE)
 		qdb_socket_watch(&listener, false); /* until the next second */
@@ -298,6 +332,7 @@ qdb_follow_successor(void)
 		qdb_steps->obey_hold(&(QdbFeedHold) {0});
 		if (open_if_same_user(&successor, open_socket(false)))
 			ereport(LOG, (errmsg("[router] router of an earlier server process (PID %d) continues to serve its sessions", MyProcPid)));
+		send_floor(&successor);
 	}
 	if (successor.fd >= 0)
 	{
@@ -367,6 +402,7 @@ static void
 receive(QdbSocket *socket)
 {
 	QdbMessage	message;
+	QdbReadFloor floor;
 
 	qdb_socket_read(socket);
 	while (qdb_peek_message(qdb_buffer_bytes(&socket->in), &message))
@@ -376,7 +412,9 @@ receive(QdbSocket *socket)
 			qdb_socket_close(socket);
 			return;
 		}
-		if (socket == &successor)
+		if (message.type == QDB_FEED_FLOOR && qdb_feed_floor_decode(message.body.data, message.body.length, &floor))
+			qdb_merge_read_floors(&qdb_router_floor, &floor);
+		else if (socket == &successor)
 			handle_successor_message(&message);
 		else if (message.type == QDB_FEED_LOG)
 			write_log_message(&message);
@@ -385,6 +423,19 @@ receive(QdbSocket *socket)
 		qdb_buffer_drop(&socket->in, message.size);
 	}
 	flush(socket);
+	qdb_share_read_floor();
+}
+
+void
+qdb_hear_other_routers(void)
+{
+	if (successor.fd >= 0)
+		receive(&successor);
+	for (int i = 0; i < npredecessors; i++)
+	{
+		if (predecessors[i].fd >= 0)
+			receive(&predecessors[i]);
+	}
 }
 
 void

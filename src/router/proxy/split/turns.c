@@ -14,8 +14,6 @@
  */
 #include "router/proxy/split/split.h"
 
-static QdbReadFloor read_floor;
-
 static void
 close_spare(QdbSplit *split)
 {
@@ -162,7 +160,7 @@ update_replica(QdbSession *session, QdbTurn *turn)
 {
 	QdbSplit   *split = session->split;
 
-	turn->floor = split->floor = read_floor.position;
+	turn->floor = split->floor = qdb_router_floor.position;
 	if (turn->kind != QDB_TURN_RESUME)
 		return;
 	turn->drops_statements = session->statements.has_removed;
@@ -177,7 +175,7 @@ update_primary(QdbSession *session, QdbTurn *turn)
 	const QdbBuffer *reading = &session->split->reading;
 	QdbNote		note;
 
-	turn->floor = session->split->shown = read_floor.shown;
+	turn->floor = session->split->shown = qdb_router_floor.shown;
 	if (turn->kind != QDB_TURN_RESUME)
 		return;
 	turn->status = session->state.status;
@@ -192,8 +190,8 @@ static bool
 knows_floor(const QdbSession *session)
 {
 	if (qdb_is_away(session))
-		return !session->split->looks || qdb_has_reached(session->split->floor, read_floor.position);
-	return !session->link.splits || qdb_has_reached(session->split->shown, read_floor.shown);
+		return !session->split->looks || qdb_has_reached(session->split->floor, qdb_router_floor.position);
+	return !session->link.splits || qdb_has_reached(session->split->shown, qdb_router_floor.shown);
 }
 
 void
@@ -217,8 +215,10 @@ qdb_give_turn(QdbSession *session)
 void
 qdb_take_position_note(const QdbSession *session, QdbCommitEnd position)
 {
-	if (!session->read_only)
-		qdb_raise_read_floor(&read_floor, session->link.epoch, position);
+	if (session->read_only)
+		return;
+	qdb_raise_read_floor(&qdb_router_floor, session->link.epoch, position);
+	qdb_share_read_floor();
 }
 
 /* The next primary checks that it has all that the session may have read without confirmation. */
@@ -229,7 +229,8 @@ qdb_take_reading_note(QdbSession *session, const QdbReading *reading, QdbBytes b
 		return;
 	qdb_buffer_clear(&session->split->reading);
 	qdb_buffer_add(&session->split->reading, body.data, body.length);
-	qdb_note_shown(&read_floor, reading);
+	qdb_note_shown(&qdb_router_floor, reading);
+	qdb_share_read_floor();
 	if (!reading->confirmed)
 		session->state.seen = reading->position;
 }
@@ -238,5 +239,7 @@ qdb_take_reading_note(QdbSession *session, const QdbReading *reading, QdbBytes b
 QdbCommitEnd
 qdb_position_for_replica(const QdbSession *session)
 {
-	return qdb_has_reached(session->state.seen, read_floor.position) ? session->state.seen : read_floor.position;
+	QdbCommitEnd floor = qdb_router_floor.position;
+
+	return qdb_has_reached(session->state.seen, floor) ? session->state.seen : floor;
 }
