@@ -70,6 +70,7 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_PRIMARY_LOCKS,
 	QDB_ROUTER_DECLINED,		/* requests that a replica has left to the primary */
 	QDB_ROUTER_HANDOVERS,		/* blocks that began on a replica and continued on the primary */
+	QDB_ROUTER_TICKS,			/* about one per second at least, unless it hangs */
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 

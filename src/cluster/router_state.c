@@ -1,13 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * router_state.c
- *		Start this node's router, and publish the cluster state and member addresses to all of its routers.
+ *		Keep this node's router running, and publish the cluster state and member addresses to all of its routers.
  *
  * Process: coordinator.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
+
+#include <signal.h>
 
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
@@ -19,6 +21,7 @@
 
 #define REFRESH_US		INT64CONST(1000000)
 #define MIN_TIMEOUT_US	INT64CONST(1000000)
+#define MIN_HANG_US		INT64CONST(20000000)
 
 static QdbRouterState published;
 
@@ -35,6 +38,31 @@ qdb_start_router(int number)
 		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),
 					  errhint("Increase max_worker_processes. The router needs a slot only while it starts.")));
 	complained = !started;
+}
+
+/*
+ * The kernel keeps the connections of a hung router alive, so its clients' transactions would keep their locks for
+ * good.  Calls are counted instead of time, because the whole machine may have been paused.
+ */
+static void
+keep_router_running(void)
+{
+	static uint64 known_ticks = 0;
+	static int64 silent_us = 0;
+	uint64		ticks = pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_TICKS));
+	pid_t		pid = qdb_router_pid();
+
+	silent_us = pid != 0 && ticks == known_ticks ? silent_us + REFRESH_US : 0;
+	known_ticks = ticks;
+	if (pid == 0 && qdb_router_port != 0)
+		qdb_start_router(QDB_MAIN_ROUTER);
+	if (pid <= 0 || silent_us < Max(MIN_HANG_US, qdb_router_timeout_ms * INT64CONST(1000)))
+		return;
+	(void) kill(pid, SIGKILL);
+	ereport(LOG, (errmsg("[router] terminating router process (PID %d) because it has not responded for %d s",
+						 (int) pid, (int) (silent_us / USECS_PER_SEC)),
+				  errdetail("Its sessions end, and a new router is started.")));
+	silent_us = 0;
 }
 
 /* Only other clusters read this value, so it is not computed unless they can connect. */
@@ -175,6 +203,6 @@ qdb_router_state_tick(void)
 	qdb_call_parts(after_router_state, relinked, refresh);
 
 	/* A node without a router still serves the state to other nodes' routers. */
-	if (refresh && qdb_router_port != 0 && qdb_router_pid() == 0)
-		qdb_start_router(QDB_MAIN_ROUTER);
+	if (refresh)
+		keep_router_running();
 }
