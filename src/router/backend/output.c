@@ -150,7 +150,8 @@ finish_move(void)
 {
 	qdb_phase = QDB_PHASE_SERVING;
 	qdb_forget_tag();
-	qdb_report_client_check();
+	if (!qdb_is_reader)			/* it sends nothing outside a response */
+		qdb_report_client_check();
 	if (restore_note.restore.report)
 		qdb_report_parameters();
 	if (restore_note.restore.nreplayed == 0)
@@ -347,6 +348,7 @@ put_ready(char status)
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
 	qdb_watch_lost_values();
+	qdb_end_output();
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
@@ -392,6 +394,7 @@ put_message(char type, const char *body, size_t length)
 		return put_first(type, body, length);
 	if (replicating)
 		return qdb_server_methods->putmessage(type, body, length);
+	qdb_count_output(length);
 
 	/*
 	 * I/O must use the TLS state of the link, not that of the client; see

@@ -134,6 +134,22 @@ extern bool qdb_primary_has_position(const QdbCommitEnd *position);
 extern bool qdb_is_behind_session(void);
 extern void qdb_report_seen(void);
 
+/* ---- unacknowledged.c ---- */
+
+extern int64 qdb_short_output_left;
+
+extern void qdb_begin_long_output(void);
+extern void qdb_end_output(void);	/* called before ReadyForQuery */
+
+/* Called before a message with a body of this length is sent. */
+static inline void
+qdb_count_output(size_t length)
+{
+	qdb_short_output_left -= (int64) length + 5;
+	if (qdb_short_output_left < 0)
+		qdb_begin_long_output();
+}
+
 /* ---- cancel.c ---- */
 extern void qdb_begin_keeping_cancel(void);
 extern void qdb_end_keeping_cancel(void);

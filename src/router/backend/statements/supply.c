@@ -157,6 +157,7 @@ return_messages(const StringInfoData *unread)
 {
 	QdbNote		note = {.kind = QDB_NOTE_UNREAD};
 
+	qdb_count_output(unread->len);
 	for (size_t done = 0; !note.unread.last; done += note.unread.messages.length)
 	{
 		note.unread.messages.data = (const uint8 *) unread->data + done;
