@@ -177,6 +177,20 @@ qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void
 	return connect(fd, (const struct sockaddr *) address, qdb_address_size(address)) == 0 || errno == EINPROGRESS;
 }
 
+/*
+ * A server that cannot reach us gives up after 20 s (backend/login/accept.c), and its reset is lost too.  These probes
+ * fetch another one when the network is back.  They are many, because the cluster decides when a server has failed.
+ */
+static void
+probe_silent_server(int fd)
+{
+	if (tcp_keepalives_idle != 0 || tcp_keepalives_interval != 0 || tcp_keepalives_count != 0)
+		return;
+	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, 15);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, 5);
+	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 120);
+}
+
 /* Also queues the startup packet by which a server recognizes a router.  Sets errno on failure. */
 bool
 qdb_socket_connect_backend(QdbSocket *link, const struct sockaddr_storage *address, void *owner)
@@ -185,6 +199,7 @@ qdb_socket_connect_backend(QdbSocket *link, const struct sockaddr_storage *addre
 
 	if (!qdb_socket_connect(link, address, owner))
 		return false;
+	probe_silent_server(link->fd);
 	qdb_buffer_add_u32(&link->out, 8 + sizeof(options));
 	qdb_buffer_add_u32(&link->out, PG_PROTOCOL(3, 0));
 	qdb_buffer_add(&link->out, options, sizeof(options));
