@@ -40,7 +40,8 @@ typedef struct PoolShmem
 
 void		(*qdb_read_elsewhere) (void) = NULL;
 void		(*qdb_wait_elsewhere) (void) = NULL;
-void		(*qdb_announce_commit) (bool prepares) = NULL;
+void		(*qdb_log_exclusive_locks) (void) = NULL;
+void		(*qdb_announce_commit) (void) = NULL;
 void		(*qdb_withdraw_commit) (bool committed) = NULL;
 bool		qdb_in_router_work = false;
 

@@ -45,12 +45,15 @@ extern void (*qdb_read_elsewhere) (void);
 extern void (*qdb_wait_elsewhere) (void);
 
 /*
- * router/backend/split/commits.c sets these in the postmaster.  The first is called just before the record that commits
- * or prepares a transaction is written, and the second at the end of each transaction.  Two more transaction callbacks
- * would cost each commit more instructions than test/bench/commit_counts.pl allows.
+ * router/backend/split/commits.c sets these in the postmaster.  The first is called just before a commit record is
+ * written, and the second at the end of each transaction.  Two more transaction callbacks would cost each commit more
+ * instructions than test/bench/commit_counts.pl allows.
  */
-extern void (*qdb_announce_commit) (bool prepares);
+extern void (*qdb_announce_commit) (void);
 extern void (*qdb_withdraw_commit) (bool committed);
+
+/* Called before a transaction with such locks commits or is prepared.  It reads the catalogs, so it can wait. */
+extern void (*qdb_log_exclusive_locks) (void);
 
 /* The backend is inspecting or restoring its session for the router.  That is not a read, and must not wait. */
 extern bool qdb_in_router_work;

@@ -196,6 +196,8 @@ before_commit_record(XactEvent event, void *arg)
 		callbacks->after_callbacks(event);
 	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) || qdb_shared == NULL || !qdb_shared->member)
 		return;
+	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
+		qdb_log_exclusive_locks();
 	if (commit_began_us == 0 && TransactionIdIsValid(GetTopTransactionIdIfAny()))
 	{
 		commit_began_us = qdb_now_us();
@@ -205,8 +207,8 @@ before_commit_record(XactEvent event, void *arg)
 	qdb_hold_signals();
 	if (event == XACT_EVENT_PRE_COMMIT)
 		qdb_wait_for_sequences();
-	if (commit_began_us != 0)
-		qdb_announce_commit(event == XACT_EVENT_PRE_PREPARE);
+	if (event == XACT_EVENT_PRE_COMMIT && commit_began_us != 0)
+		qdb_announce_commit();
 	/* Replicas shall say at once what they have applied. */
 	if (synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY)
 		pg_atomic_write_u64(&qdb_shared->replay.wanted_us, (uint64) qdb_now_us());
@@ -668,7 +670,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 			CHECK_FOR_INTERRUPTS();
 			qdb_hold_signals();
 			if (context == PROCESS_UTILITY_TOPLEVEL && !IsTransactionBlock())
-				qdb_announce_commit(false);
+				qdb_announce_commit();
 		}
 		prev_process_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
 	}

@@ -17,9 +17,12 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "storage/proc.h"
 #include "storage/spin.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
 
 #include "base/epoch_record.h"
 #include "base/router_pool.h"
@@ -53,7 +56,17 @@ qdb_commits_shmem(bool starts)
 		pg_atomic_init_u64(&commits->committing[i], 0);
 }
 
-static pg_noinline void
+/* The log is short, so it omits what no block has read as a table on a replica, and what has been dropped. */
+static bool
+is_worth_logging(Oid relation)
+{
+	char		kind = get_rel_relkind(relation);
+
+	return kind != '\0' && kind != RELKIND_INDEX && kind != RELKIND_TOASTVALUE &&
+		get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+}
+
+static void
 log_exclusive_locks(void)
 {
 	XLogRecPtr	lsn = XactLastRecEnd;
@@ -61,7 +74,7 @@ log_exclusive_locks(void)
 
 	foreach(cell, qdb_list_locked_relations())
 	{
-		if (!qdb_holds_lock(lfirst_oid(cell), AccessExclusiveLock, false))
+		if (!qdb_holds_lock(lfirst_oid(cell), AccessExclusiveLock, false) || !is_worth_logging(lfirst_oid(cell)))
 			continue;
 		SpinLockAcquire(&commits->mutex);
 		qdb_log_lock(&commits->locks, (QdbLoggedLock) {MyDatabaseId, lfirst_oid(cell), lsn});
@@ -74,17 +87,12 @@ log_exclusive_locks(void)
  * servers.  Reading the insert position would take a contended spinlock, and any earlier position is safe.
  */
 static void
-announce_commit(bool prepares)
+announce_commit(void)
 {
-	if (!prepares)
-	{
-		XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+	XLogRecPtr	confirmed = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
 
-		own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
-		pg_atomic_write_u64(own_commit, Max(XactLastRecEnd, confirmed) + 1);
-	}
-	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
-		log_exclusive_locks();
+	own_commit = &commits->committing[MyProc - ProcGlobal->allProcs];
+	pg_atomic_write_u64(own_commit, Max(XactLastRecEnd, confirmed) + 1);
 }
 
 /* The transaction is already visible.  The exchange is a barrier, so the slot is cleared after it. */
@@ -107,6 +115,7 @@ withdraw_commit(bool committed)
 void
 qdb_watch_commits(void)
 {
+	qdb_log_exclusive_locks = log_exclusive_locks;
 	qdb_announce_commit = announce_commit;
 	qdb_withdraw_commit = withdraw_commit;
 }
@@ -158,5 +167,5 @@ qdb_was_changed_since(Oid relation, XLogRecPtr position)
 	SpinLockAcquire(&commits->mutex);
 	changed = qdb_was_locked_since(&commits->locks, (QdbLoggedLock) {MyDatabaseId, relation, position});
 	SpinLockRelease(&commits->mutex);
-	return changed;
+	return changed || !SearchSysCacheExists1(RELOID, ObjectIdGetDatum(relation));
 }
