@@ -90,6 +90,19 @@ $c->sql(1, 'BEGIN; LOCK altered; COMMIT');
 is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'it fails if an exclusive lock has overtaken it');
 is($s->ask('ROLLBACK') . $s->sql('SELECT count(*) = 0 FROM altered'), 'C:ROLLBACK Z:It', 'and stores nothing');
 
+read_there('TABLE altered', 'BEGIN');
+$c->sql(1, 'DROP TABLE altered; CREATE TABLE altered (x int)');
+is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'or if its table has been replaced');
+$s->sql('ROLLBACK');
+
+my $locker = QuantaSession->new($c, 1);
+$locker->sql('SET synchronous_commit = off; CREATE TEMP TABLE scratch (x int)');
+read_there('TABLE altered', 'BEGIN');
+$locker->sql(q{DO 'BEGIN FOR i IN 1 .. 4200 LOOP LOCK scratch; COMMIT; END LOOP; END'});
+is($s->ask('INSERT INTO altered VALUES (1)'), 'C:INSERT 0 1 Z:T', 'but not because of locks on temporary tables');
+$s->sql('ROLLBACK');
+undef $locker;
+
 read_there('TABLE t', 'BEGIN');
 is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'),
 	'T E:22012 Z:EE:25P02 Z:EC:ROLLBACK Z:I', 'an error fails the block');
@@ -117,10 +130,11 @@ is($parallel->ask(q{SELECT jsonb_populate_record(NULL::boxed, jsonb_build_object
 $c->sql(1, 'DROP TYPE boxed; DROP DOMAIN picky');
 undef $parallel;
 
+my $sleeps = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
+
 # Returns true if the query was on a replica.
 sub cancels_on_replica
 {
-	my $sleeps = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
 	my $node;
 	$s->put(query('SELECT pg_sleep(600)'));
 	$c->wait_for(sub { ($node) = grep { $c->sql($_, $sleeps) } $c->all }, 90, 'the query sleeps');
@@ -139,6 +153,35 @@ $c->sql_becomes(1, "SELECT quorum_lsn >= '$page' FROM quantadb_status()", 't', '
 $s->sql('SHOW port');
 is($c->sql(1, "SELECT pg_current_wal_flush_lsn() > '$page'"), 't', 'replicas can reach the position of the next read');
 $open->sql('ROLLBACK');
+
+# Returns a session whose query is running on a replica.
+sub sleep_on_replica
+{
+	my (@settings) = @_;
+	my $session = QuantaAuto->new($c, 1);
+	$session->sql("SET $_") for @settings;
+	$c->wait_for(
+		sub {
+			my $node;
+			$session->on_replica('sleeper', query('TABLE t --sleeper'));
+			$session->put(query('SELECT pg_sleep(600) AS abandoned'));
+			$c->wait_for(sub { ($node) = grep { $c->sql($_, $sleeps) } $c->all }, 90, 'the query sleeps');
+			return 1 if $node != 1;
+			$session->cancel;
+			$session->answer;
+			return 0;
+		},
+		90, 'a replica gets the query');
+	return $session;
+}
+
+sub sleepers { return join(' ', map { $c->sql($_, $sleeps) } $c->all) }
+
+my $terminated = sleep_on_replica();
+$c->sql(1, 'SELECT pg_terminate_backend(' . unpack('N', $terminated->{key}) . ')');
+$c->becomes(\&sleepers, '0 0 0', 'pg_terminate_backend() ends a query on a replica');
+close(sleep_on_replica('client_connection_check_interval = 100')->{socket});
+$c->becomes(\&sleepers, '0 0 0', 'and so does client_connection_check_interval');
 
 $s->sql("SELECT pg_advisory_$_(1)") for qw(lock unlock);
 is(QuantaAuto->counts($c, 1)->{lock}, 2, 'advisory locks are not counted as reads');

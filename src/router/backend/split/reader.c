@@ -42,6 +42,7 @@
 #include "core/router/replica_functions.h"
 
 #define MAX_RELATIONS	10000
+#define LINK_CHECK_MS	1000
 
 bool		qdb_is_reader = false;
 
@@ -133,7 +134,8 @@ qdb_become_reader(void)
 
 /*
  * Called in a transaction, after the session's settings have been applied.  The client would get the error of
- * statement_timeout, so a wait for replay must fail well before that.
+ * statement_timeout, so a wait for replay must fail well before that.  A query must not outlive its link, which the
+ * router closes when the session has ended on the primary.
  */
 void
 qdb_choose_read_level(void)
@@ -142,6 +144,8 @@ qdb_choose_read_level(void)
 
 	if (StatementTimeout > 0 && (qdb_read_timeout_ms == 0 || qdb_read_timeout_ms > patience_ms))
 		SetConfigOption("quantadb.read_timeout", psprintf("%d", patience_ms), PGC_USERSET, PGC_S_SESSION);
+	if (client_connection_check_interval == 0 || client_connection_check_interval > LINK_CHECK_MS)
+		SetConfigOption("client_connection_check_interval", CppAsString2(LINK_CHECK_MS), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
 }

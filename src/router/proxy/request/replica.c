@@ -134,6 +134,10 @@ qdb_drive_split(QdbSession *session)
 	if (link->stage != QDB_LINK_NONE && link->stage != QDB_LINK_UP &&
 		qdb_router_now_us > split->opened_us + QDB_CONNECT_US)
 		qdb_fail_link(session, "The replica did not start a backend in time.");
+
+	/* The session wants its requests to end with its client.  Only the primary is told of an EOF. */
+	if (session->client.read_closed && session->request.open && split->spare.supply.checks_client)
+		qdb_close_link(session);
 	if (link->stage == QDB_LINK_NONE)
 		continue_on_primary(session);
 	else if (split->spare.stage == QDB_LINK_NONE && session->state.status == 'I' && !session->request.open)
