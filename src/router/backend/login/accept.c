@@ -241,7 +241,7 @@ set_tcp_default(const Port *port, int option, int configured, int value)
 
 /*
  * The clients of a lost router reconnect at once, and would wait two hours for the locks of their own abandoned
- * transactions.  session/unacknowledged.c handles the case in which TCP sends no keepalives.
+ * transactions.  qdb_end_output() handles the case in which TCP sends no keepalives.
  */
 static void
 shorten_keepalives(const Port *port)

@@ -134,7 +134,7 @@ extern bool qdb_primary_has_position(const QdbCommitEnd *position);
 extern bool qdb_is_behind_session(void);
 extern void qdb_report_seen(void);
 
-/* ---- unacknowledged.c ---- */
+/* ---- session.c: unacknowledged output ---- */
 
 extern int64 qdb_short_output_left;
 
