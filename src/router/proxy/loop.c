@@ -450,6 +450,7 @@ tick(void)
 		qdb_ready_links_tick(reachable && !qdb_router_state.state.seat_released ? holder->id : 0, !detached))
 		tick_within(FAST_TICK_US);
 	qdb_publish_counts(qdb_session_memory());
+	qdb_count_routed(QDB_ROUTER_TICKS);
 }
 
 static void
@@ -524,6 +525,7 @@ qdb_run_router(void (*release) (void))
 		n = epoll_wait(qdb_router_epoll, events, lengthof(events),
 					   Max(qdb_next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
+		qdb_hear_other_routers();
 		for (int i = 0; i < n; i++)
 		{
 			dispatch(events[i].data.ptr, events[i].events);
