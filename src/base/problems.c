@@ -29,7 +29,7 @@ qdb_note_problem(QdbPart part, const char *why)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
-/* If no worker slot is free, the server only logs that and keeps running. */
+/* If no worker slot is free, the server only logs that and keeps running.  A router member has no streamer. */
 const char *
 qdb_missing_worker(void)
 {
@@ -43,7 +43,7 @@ qdb_missing_worker(void)
 	http = qdb_shared->workers.http_pid;
 	SpinLockRelease(&qdb_shared->mutex);
 	return coordinator == 0 ? "quantadb coordinator" :
-		streamer == 0 ? "quantadb streamer" :
+		streamer == 0 && !qdb_is_router_member() ? "quantadb streamer" :
 		http == 0 ? "quantadb http" : NULL;
 }
 

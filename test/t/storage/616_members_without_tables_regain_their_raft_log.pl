@@ -36,4 +36,9 @@ $c->kill_all(1);
 is($c->await_primary, 2, 'and elects a primary, although its promise was damaged just before');
 is($c->sql(2, 'SELECT x FROM t'), 1, 'which has the commit');
 
+# A member reports a missing worker only after its first 10 s.
+$c->wait_for(sub { $c->sql(4, q{SELECT now() - pg_postmaster_start_time() > '15 s'}) eq 't' }, 30, 'n4 is older');
+$c->sql_becomes(2, q{SELECT cause FROM quantadb_problems WHERE node = 'n4' AND severity <> 'notice'}, '',
+	'the router member has no fault, although it runs no streamer');
+
 done_testing();
