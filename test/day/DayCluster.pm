@@ -6,7 +6,7 @@ package DayCluster;
 
 use strict;
 use warnings;
-use parent 'QuantaWitness';
+use parent 'QuantaWalDamage';
 
 our $HOST_RULES = "host all,replication postgres samenet trust\nhostssl all all samenet scram-sha-256\n";
 my @new_certificate = qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30);
@@ -65,5 +65,19 @@ sub state { my ($self, $i) = @_; return $self->SUPER::state($i) =~ s/^router$/re
 
 # Returns the output of a statement on the primary, or dies.
 sub on_primary { my ($self, @query) = @_; return $self->sql($self->await_primary, @query) }
+
+sub has_text
+{
+	my ($self, $i, $segment, $text) = @_;
+	return index(QuantaCluster::slurp($self->segment_path($i, $segment)), $text) >= 0;
+}
+
+sub pause_replay
+{
+	my ($self, $i) = @_;
+	$self->sql($i, 'SELECT pg_wal_replay_pause()');
+	return $self->wait_for(sub { $self->sql($i, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' }, 30,
+		"n$i pauses its replay");
+}
 
 1;

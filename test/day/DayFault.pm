@@ -2,6 +2,7 @@
 #	The faults of a DaySite: those of the chaos scenarios, and the loss of a line or of a consumer.
 #
 # A fault here is a hash: "inject" returns what ChaosFault's functions return, and "lasts" is in seconds.
+# Several faults can have the same "name".
 package DayFault;
 
 use strict;
@@ -27,7 +28,7 @@ sub from_scenario
 sub cut_between
 {
 	my ($site, $words, $these, $those) = @_;
-	return { lasts => 15, inject => sub {
+	return { name => 'cut_line', lasts => 15, inject => sub {
 		for my $i (@$these) { $site->net->cut($i, $_) for @$those }
 		return ("$words is cut off", sub { $site->net->heal });
 	} };
@@ -36,7 +37,8 @@ sub cut_between
 sub kill_server
 {
 	my ($name, $c) = @_;
-	return { lasts => 10, inject => sub { $c->kill_all(1); ("kill -9 of the $name", sub { $c->start(1) }) } };
+	my $inject = sub { $c->kill_all(1); ("kill -9 of the $name", sub { $c->start(1) }) };
+	return { name => "kill_$name", lasts => 10, inject => $inject };
 }
 
 sub all_faults
@@ -49,9 +51,10 @@ sub all_faults
 		cut_between($site, 'the router member', [DaySite::ROUTER], [ $site->shop->data_nodes ]),
 		cut_between($site, 'one region from the other', [ $site->nodes_in('eu') ], [ $site->nodes_in('us') ]),
 		kill_server(peer => $site->peer), kill_server(subscriber => $site->subscriber));
-	for my $scenario (map { $ChaosScenario::scenarios{$_} } ChaosScenario::names('mix'))
+	for my $name (ChaosScenario::names('mix'))
 	{
-		push @faults, map { from_scenario($site, $scenario, @$_) } @{ $scenario->{faults} };
+		my $scenario = $ChaosScenario::scenarios{$name};
+		push @faults, map { +{ name => $name, %{ from_scenario($site, $scenario, @$_) } } } @{ $scenario->{faults} };
 	}
 	return @faults;
 }

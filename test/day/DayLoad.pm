@@ -1,7 +1,8 @@
 # DayLoad.pm
 #	The clients and consumers of a DaySite, and the tests of what they were told.
 #
-# Besides the kinds of ChaosLoad and the applications of QuantaFrameworks, there are two kinds of client:
+# Besides the kinds of ChaosLoad and the applications of QuantaFrameworks, there are three kinds of client:
+#	auto	reads and writes with the route auto; see DayAuto
 #	event	inserts into a multi-master table and counts that in a shared counter, in one transaction
 #	idler	is mostly idle, so that the pool releases its backend, and reads its own session's state
 package DayLoad;
@@ -11,8 +12,11 @@ use warnings;
 use ChaosCheck;
 use ChaosLoad;
 use ChaosVerdict;
+use DayAuto;
 use DaySite;
+use List::Util qw(sum0);
 use POSIX qw(WNOHANG);
+use QuantaAuto;
 use QuantaCluster;
 use QuantaFrameworks;
 use Test::More;
@@ -55,8 +59,6 @@ sub new
 		$c->on_primary($_) for q{CREATE ROLE app LOGIN PASSWORD 'app' IN ROLE pg_read_all_data, pg_write_all_data},
 		  'CREATE EXTENSION quantadb_multimaster', q{CREATE ROLE peer LOGIN REPLICATION PASSWORD 'peer' IN ROLE quantadb_peer}, $events, $totals;
 	}
-	# The manual asks for this while members run 0.3.0.
-	$shop->on_primary('ALTER ROLE app SET quantadb.router_replay = off');
 	$shop->on_primary($_) for 'CREATE EXTENSION amcheck', 'INSERT INTO totals VALUES (1, 0, 0)',
 	  map { $_->{setup} ? $_->{setup}->() : () } @ChaosLoad::kinds{ sort keys %ChaosLoad::kinds };
 	$shop->on_primary("SELECT quantadb_add_peer('asia', '" . $site->peer->conninfo_as(peer => sql => 1) . "')");
@@ -98,7 +100,7 @@ sub start_client
 	push @{ $more{session} }, "SET day.owner = $id", q{PREPARE own AS SELECT current_user || ' ' || current_setting('day.owner')} if $kind eq 'idler';
 	$self->{clients}{$id} = ChaosLoad::start($self->{site}->shop->{dir}, id => $id, kind => $kind, conninfo => $conninfo =~ s/ /;/gr,
 		seed => $self->{seed}, pause => 0.4, pause_after_refusal => 0.5, timeout => 75, lifetime => 240 + 10 * $id, keep_prepared => 0, %more);
-	return;
+	return $id;
 }
 
 sub start_clients
@@ -116,13 +118,34 @@ sub start_clients
 	$self->start_client(register => $pooled, @strict);
 	$self->start_client(idler => $pooled, pause => 1 + $_) for 1 .. 8;
 	$self->start_client(event => $self->{site}->peer->conninfo_as(app => sql => 1));
-	$self->start_client(audit => "$routed options=-cquantadb.route=replica", node => 'a replica');
+	$self->start_client(audit => "$routed options=-cquantadb.route=replica", node => 'a replica', lifetime => 60);
 	for my $i ($shop->data_nodes)
 	{
 		my $own = $shop->conninfo_as(app => sql => $i);
 		$self->start_client(lists_read => $own, node => "n$i", pause => 1);
 		$self->start_client(register => $own, node => "n$i", pause => 1, @strict);
 	}
+	return;
+}
+
+# A primary of release 0.4.0 rejects the option.  The connections are short-lived, so that they leave earlier routers.
+sub start_auto_clients
+{
+	my ($self) = @_;
+	my $site = $self->{site};
+	my $start = sub {
+		my ($kind, $level, $nodes, %more) = @_;
+		push @{ $self->{auto_clients} }, $self->start_client(
+			$kind => $site->shop->conninfo_as(app => router => @$nodes) . ' options=-cquantadb.route=auto',
+			session => [ $level eq 'default' ? () : "SET quantadb.read_consistency = '$level'" ],
+			shop => $site->shop, level => $level, lifetime => 60, %more);
+	};
+	my ($eu, $us) = map { [ $site->nodes_in($_) ] } qw(eu us);
+	$start->(auto => session => $us) for 1, 2;
+	$start->(auto => default => $eu);
+	$start->(auto => $_ => [DaySite::ROUTER]) for qw(session default);
+	$start->(register => strict => $eu);
+	$start->(audit => default => $eu, node => 'the route auto', pause => 1);
 	return;
 }
 
@@ -155,16 +178,48 @@ sub await_consumers
 
 sub history_of { my ($self, $id) = @_; return sprintf('%s/history.%03d', $self->{site}->shop->{dir}, $id) }
 
-# Waits until every client has had another success.
+# Waits until each of these clients has had another success.
+sub await_success
+{
+	my ($self, @ids) = @_;
+	my %before = map { $_ => -s $_ || 0 } map { $self->history_of($_) } @ids;
+	for my $file (sort keys %before)
+	{
+		$self->{site}->shop->wait_for(sub { substr(QuantaCluster::slurp($file), $before{$file}) =~ /\tok\t/ }, 120,
+			"the client of $file succeeds");
+	}
+	return;
+}
+
+sub await_auto_clients { my ($self) = @_; return $self->await_success(@{ $self->{auto_clients} }) }
+
 sub await_clients
 {
 	my ($self) = @_;
-	for my $file (map { $self->history_of($_) } sort keys %{ $self->{clients} })
-	{
-		my $before = -s $file;
-		$self->{site}->shop->wait_for(sub { substr(QuantaCluster::slurp($file), $before) =~ /\tok\t/ }, 120, "the client of $file succeeds");
-	}
+	$self->await_success(keys %{ $self->{clients} });
 	return $self->{applications}->await_progress;
+}
+
+# Waits until replicas have answered further reads for the routers of each region, and for the one with the pool.
+sub await_replica_reads
+{
+	my ($self) = @_;
+	my $site = $self->{site};
+	for my $nodes ([DaySite::ROUTER], map { [ $site->nodes_in($_) ] } qw(eu us))
+	{
+		my $count = sub { sum0 map { QuantaAuto->counts($site->shop, $_)->{replica_read} } @$nodes };
+		my $before = $count->();
+		$site->shop->wait_for(sub { $count->() >= $before + 5 }, 90, "the routers of nodes @$nodes read on replicas");
+	}
+	return;
+}
+
+# What the clients with the route auto have been told since then, apart from successes.
+sub auto_errors_since
+{
+	my ($self, $time) = @_;
+	return map { "client $_->{client}: $_->{result}" } grep { $_->{begin} > $time && $_->{end} && $_->{status} ne 'ok' }
+	  ChaosCheck::read_history(map { $self->history_of($_) } @{ $self->{auto_clients} });
 }
 
 # The numbers in table uniq whose commit has been acknowledged so far.
@@ -221,9 +276,11 @@ sub check
 	$count{ $_->{status} }++ for @operations;
 	$count{ $_->{outcome} eq 'ok' ? 'ok' : $_->{outcome} =~ $in_doubt ? 'unknown' : 'fail' }++ for $self->{applications}->transactions;
 	note(sprintf('transactions: %d acknowledged, %d failed, %d unknown', map { $count{$_} // 0 } qw(ok fail unknown)));
+	my $answers = DayAuto::committed_answers($shop, $p);
 	ChaosVerdict::no_anomalies(
 		ChaosVerdict::anomalies($shop, $p, 'SERIALIZABLE', 0, @operations),
 		'the applications' => [ $self->{applications}->anomalies($in_doubt) ],
+		'the route auto' => [ DayAuto::anomalies($answers, ChaosCheck::of_kind('auto', @operations)) ],
 		'the errors' => [ unexplained_errors(@operations) ],
 		'the idle sessions' => [ map { "$_->{words} saw the state of $_->{result}" }
 			  grep { $_->{status} eq 'ok' && $_->{result} ne $_->{words} } ChaosCheck::of_kind('idler', @operations) ],

@@ -13,13 +13,14 @@ use DayCluster;
 use DaySite;
 use File::Path qw(remove_tree);
 use JSON::PP qw(decode_json);
+use QuantaBacklog qw(limit_replay);
 use QuantaCluster;
 use QuantaProgram qw(quantadb);
 
 sub actions
 {
 	return qw(change_setting restart_for_setting share_hba switch_over pause_failover swap_regions lend_vote reclone
-	  rotate_keys renew_certificates take_backup restore_backup maintain_tables resync_peer);
+	  rotate_keys renew_certificates take_backup restore_backup maintain_tables resync_peer drain report verify);
 }
 
 # These need a cluster in which nothing else fails.
@@ -27,16 +28,23 @@ sub delicate_actions { return qw(replace_member seed_member redeploy) }
 
 sub new { my ($class, %parts) = @_; return bless { %parts, shop => $parts{site}->shop }, $class }
 
-# Runs the command-line tool with a list of hosts, or with one node.
-sub tool
+# Runs the command-line tool with a list of hosts, or with one node.  Returns its status and output.
+sub try_tool
 {
 	my ($self, $arguments, @nodes) = @_;
 	my $shop = $self->{shop};
 	@nodes = map { $shop->node($_) } @nodes ? @nodes : $shop->data_nodes;
 	my ($status, $out, $err) = quantadb($shop, 0, '-h', join(',', map { $_->{host} } @nodes), '-p', join(',', map { $_->{sql} } @nodes),
 		qw(-U postgres), @$arguments);
-	die "quantadb @$arguments exited with $status: $out$err" if $status != 0;
-	return $out;
+	return ($status, $status == 0 ? $out : "$out$err");
+}
+
+sub tool
+{
+	my ($self, $arguments, @nodes) = @_;
+	my ($status, $said) = $self->try_tool($arguments, @nodes);
+	die "quantadb @$arguments exited with $status: $said" if $status != 0;
+	return $said;
 }
 
 sub health { my ($self) = @_; return decode_json($self->tool([qw(status --json)]))->{health} }
@@ -175,6 +183,51 @@ sub reclone
 	});
 }
 
+sub await_readiness
+{
+	my ($self, $i, $code) = @_;
+	my $shop = $self->{shop};
+	return $shop->wait_for(sub { ($shop->http($i, '/readiness'))[0] == $code }, 60, "/readiness of n$i returns $code");
+}
+
+# Read sessions of an earlier router do not move.  The manual says to wait, or to stop the server anyway.
+sub drain
+{
+	my ($self) = @_;
+	my $shop = $self->{shop};
+	my $i = $self->{random}->pick($shop->await_primary, $shop->data_nodes, DaySite::ROUTER);
+	return ("drain n$i, restart it and undrain it", sub {
+		my ($status, $said) = $self->try_tool([ 'drain', "n$i", '--timeout=90' ]);
+		my $has_earlier_routers = grep { scalar(() = $shop->routers($_)) > 1 } $shop->all;
+		die "the drain exited with $status: $said"
+		  if $status != 0 && !($status == 1 && $said =~ /routed session/ && $has_earlier_routers);
+		$self->await_readiness($i, 503);
+		die "n$i is drained, and the primary" if $self->{site}->settle == $i;
+		$shop->stop($i) or die "could not stop n$i";
+		$shop->start($i);
+		$self->{site}->settle;
+		die "the drain of n$i is forgotten" if $shop->on_primary('SELECT node FROM quantadb_drains') ne "n$i";
+		$self->tool([ 'undrain', "n$i" ]);
+		$self->await_readiness($i, 200);
+	});
+}
+
+sub report
+{
+	my ($self) = @_;
+	my $shop = $self->{shop};
+	my $file = "$shop->{dir}/report.tar";
+	return ('write a report', sub {
+		unlink $file;
+		$self->tool([ 'report', $file, '--timeout=60' ]);
+		my $names = QuantaCluster::run_ok('tar', '-tf', $file);
+		my @missing = grep { $names !~ /\bn$_\.txt$/m } $shop->all;
+		my ($secret) = QuantaCluster::slurp($file) =~ /(.*(?:PRIVATE KEY|SCRAM-SHA-256\$|password=|x{200}).*)/;
+		die DayOperator->wrong_result("the report lacks n$missing[0]: $names") if @missing;
+		die DayOperator->wrong_result("the report has a secret or a row: $secret") if defined $secret;
+	});
+}
+
 # Returns the member's role.
 sub destroy_member
 {
@@ -203,6 +256,7 @@ sub seed_member
 		my $p = $shop->await_primary;
 		my $said = $backups->seed($i, $p);
 		die "could not restore n$i: $said" if $said !~ /^0 /;
+		limit_replay($shop, 0, $i);    # the backup may have a limit
 		$shop->write_settings($i);
 		$shop->start($i);
 		$backups->join_standby($i, $p, token => $shop->sql($p, "SELECT quantadb_join_token('$role')"));
@@ -260,6 +314,24 @@ sub restore_backup
 # No fault excuses an error that begins with these words.
 sub wrong_result { my (undef, $text) = @_; return "wrong result: $text" }
 
+# A run is incomplete if a page keeps changing or a member lags.
+sub verify_members
+{
+	my ($self) = @_;
+	my ($status, $said);
+	$self->{shop}->wait_for(sub { ($status, $said) = $self->try_tool(['verify']); $status != 1 or die $said }, 120,
+		'the members are compared completely');
+	die DayOperator->wrong_result("the members differ: $said") if $status == 2;
+	die "quantadb verify exited with $status: $said" if $status != 0;
+	return;
+}
+
+sub verify
+{
+	my ($self) = @_;
+	return ('compare the members', sub { $self->verify_members });
+}
+
 sub maintain_tables
 {
 	my ($self) = @_;
@@ -285,32 +357,79 @@ sub redeploy
 
 # ---- the rolling upgrade ----
 
+sub version_of { my ($c, $i) = @_; return decode_json(($c->http($i, '/node'))[1])->{quantadb_version} }
+
 sub restart_upgraded
 {
 	my ($self, $c, $i) = @_;
 	$c->stop($i) or die "could not stop n$i";
 	delete $c->node($i)->{postgres};
+	$c->write_settings($i);
 	$c->start($i);
 	return $self->{site}->settle;
 }
 
-# Upgrades both clusters to this release, and then turns on what needs it.  Calls $between after each member.
-sub upgrade
+# Release 0.4.0 can damage a former primary by trimming it.  Every member that it has trimmed is suspected here.
+sub reclone_suspects
 {
-	my ($self, $between) = @_;
-	my ($shop, $peer) = ($self->{shop}, $self->{site}->peer);
-	for my $i ($self->{random}->shuffle($shop->all))
+	my ($self, $report) = @_;
+	my $shop = $self->{shop};
+	for my $i (grep { $shop->node($_)->{postgres} } $shop->data_nodes)
 	{
+		next if substr($shop->log_of($i), $self->{log_checked}[$i] // 0) !~ /recovery must (?:restart after|forget)/;
+		$report->("reclone n$i, which release 0.4.0 has trimmed");
 		$self->tool([ 'switchover', 'n' . $self->successor ]) if $shop->await_primary == $i;
 		$self->{site}->settle;
-		$self->restart_upgraded($shop, $i);
-		$between->("upgrade n$i");
+		$shop->sql($i, $_) for 'ALTER SYSTEM SET quantadb.priority = 0', 'SELECT pg_reload_conf()';
+		$self->tool([ 'reclone', "n$i", '--timeout=240' ], $i);
+		$self->{site}->settle;
+		$shop->sql($i, $_) for 'ALTER SYSTEM RESET quantadb.priority', 'SELECT pg_reload_conf()';
+		$self->{log_checked}[$i] = length $shop->log_of($i);
 	}
-	$shop->on_primary("ALTER EXTENSION $_ UPDATE") for qw(quantadb quantadb_multimaster);
+	return;
+}
+
+sub expect_no_rows
+{
+	my ($c, $query) = @_;
+	my $rows = $c->on_primary($query);
+	die "\"$query\" returns $rows" if $rows ne '';
+	return;
+}
+
+# Upgrades both clusters from 0.4.0, as docs/upgrade/quantadb.md and the changelog say.  Calls $between before each
+# member of the shop, and $report with what it does.
+sub upgrade
+{
+	my ($self, $report, $between) = @_;
+	my ($shop, $peer) = ($self->{shop}, $self->{site}->peer);
+	my @order = $self->{random}->shuffle($shop->all);
+	while (my @old = grep { $shop->node($_)->{postgres} } @order)
+	{
+		# Until it is recloned, a member that 0.4.0 has damaged would give the clients wrong answers.
+		$shop->on_primary('CHECKPOINT');
+		$between->();
+		$self->reclone_suspects($report);
+		my $p = $self->{site}->settle;
+		my ($i) = ((grep { $_ != $p } @old), $p);
+		die "n$i does not run 0.4.0" if version_of($shop, $i) ne '0.4.0';
+		$report->("upgrade n$i");
+		$self->tool([ 'switchover', 'n' . $self->successor ]) if $i == $p;
+		$self->{site}->settle;
+		$self->reclone_suspects($report);
+		$self->restart_upgraded($shop, $i);
+	}
+	die "n$_ still runs 0.4.0" for grep { version_of($shop, $_) eq '0.4.0' } $shop->all;
+	$report->('update the extensions, and upgrade the peer');
+	$shop->on_primary('ALTER EXTENSION quantadb UPDATE');
+	$self->verify_members;
+	$shop->on_primary('ALTER EXTENSION quantadb_multimaster UPDATE');
+	$self->{load}->await_consumers;
 	$self->restart_upgraded($peer, 1);
 	$peer->on_primary("ALTER EXTENSION $_ UPDATE") for qw(quantadb quantadb_multimaster);
-	$shop->on_primary('ALTER ROLE app RESET quantadb.router_replay');
-	$self->{site}->enable_pool;
+	$self->{load}->await_consumers;
+	expect_no_rows($shop, 'SELECT * FROM quantadb_compare_schemas()');
+	expect_no_rows($shop, q{SELECT why_pinned FROM quantadb_routed_sessions WHERE why_pinned ~ 'library'});
 	return $self->{load}->redeploy;
 }
 

@@ -14,6 +14,7 @@ use warnings;
 use ChaosDisk;
 use DayCluster;
 use File::Basename qw(dirname);
+use QuantaBacklog qw(slow_replay_env);
 use QuantaBackup;
 use QuantaCluster;
 use QuantaPeers;
@@ -35,6 +36,7 @@ wal_keep_size = 64MB
 min_wal_size = 32MB
 max_wal_size = @{[ MAX_WAL_MB ]}MB
 checkpoint_timeout = 1min
+hot_standby_feedback = on
 log_min_messages = warning
 quantadb.wal_retention_limit = @{[ RETENTION_MB ]}MB
 quantadb.lost_wal_limit = 32MB
@@ -46,16 +48,32 @@ archive_timeout = 30s
 quantadb.backup_interval = 4min
 quantadb.backup_verify_interval = 10min
 END
+my $pool = "quantadb.router_pool_size = 8\nquantadb.router_release_after = 3s\n";
+# Release 0.4.0 lacks these.  A pass over the WAL must begin before wal_keep_size has been written.
+my $scrub = "quantadb.scrub_rate = 64MB\nquantadb.scrub_interval = 3min\n";
 
-# Creates the servers.  The members of both clusters run the program $postgres, which is an earlier release.
+sub environment
+{
+	my ($c, $node) = @_;
+	my $slow_replay = slow_replay_env($c);
+	return map { s/^LD_PRELOAD=/$slow_replay:/r } ChaosDisk::environment($c, $node, $chaos);
+}
+
+sub settings_of
+{
+	my ($self, $i) = @_;
+	return ($region_of{$i} ? "quantadb.region = '$region_of{$i}'\n" : '') . ($i == ROUTER ? $pool : '')
+	  . ($self->shop->node($i)->{postgres} ? '' : $scrub);
+}
+
+# Creates the servers.  With $postgres, the members of both clusters run that program of an earlier release.
 sub new
 {
 	my ($class, $postgres) = @_;
 	my $net = QuantaNet->new(SUBSCRIBER_HOST);
 	my $self = bless { net => $net }, $class;
 	my $shop = $self->{shop} = DayCluster->new(n => ROUTER, witnesses => 2, net => $net, conf => $settings,
-		conf_of => sub { $region_of{ $_[0] } ? "quantadb.region = '$region_of{ $_[0] }'\n" : '' },
-		env => sub { ChaosDisk::environment(@_, $chaos) });
+		conf_of => sub { $self->settings_of(@_) }, env => \&environment);
 	@$shop{qw(net chaos corrects_clocks)} = ($net, $chaos, 1);
 	$self->{backups} = QuantaBackup->new($shop, QUANTADB_VERIFY_INTERVAL => '10min', QUANTADB_BACKUP_FULL_DAYS => 0);
 	$shop->{conf} .= $schedule;
@@ -109,18 +127,6 @@ sub join_blank
 	return;
 }
 
-# A router member takes no part in the shared configuration.
-sub enable_pool
-{
-	my ($self) = @_;
-	my $shop = $self->shop;
-	my $pool = "quantadb.router_pool_size = 8\nquantadb.router_release_after = 3s\n";
-	my $conf_of = $shop->{conf_of};
-	$shop->{conf_of} = sub { $_[0] == ROUTER ? $pool : $conf_of->(@_) };
-	QuantaCluster::append_file($shop->node(ROUTER)->{data} . '/node.conf', $pool);
-	return $shop->pg_ctl(ROUTER, 'reload') || die 'could not reload the router member';
-}
-
 # What a service manager does.
 sub start_stopped_servers
 {
@@ -154,10 +160,14 @@ sub assert_settled
 	return $p;
 }
 
+# Returns the primary.
 sub await_settled
 {
 	my ($self, $votes) = @_;
-	return $self->shop->wait_for(sub { $self->start_stopped_servers; $self->assert_settled($votes) }, 120, 'the cluster settles');
+	my $p;
+	$self->shop->wait_for(sub { $self->start_stopped_servers; $p = $self->assert_settled($votes) }, 120,
+		'the cluster settles');
+	return $p;
 }
 
 sub settle { my ($self) = @_; return $self->await_settled(qr/^1\|3$/) }
