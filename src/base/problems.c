@@ -43,7 +43,7 @@ qdb_missing_worker(void)
 	http = qdb_shared->workers.http_pid;
 	SpinLockRelease(&qdb_shared->mutex);
 	return coordinator == 0 ? "quantadb coordinator" :
-		streamer == 0 && !qdb_is_router_member() ? "quantadb streamer" :
+		streamer == 0 && !(qdb_shared->member && qdb_shared->identity.router) ? "quantadb streamer" :
 		http == 0 ? "quantadb http" : NULL;
 }
 
