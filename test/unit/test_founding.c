@@ -393,7 +393,34 @@ a_seed_joins_only_its_own_cluster(void)
 	}
 }
 
+/* A witness cannot be recovered, and the server that is told to empty its directory may have the only data. */
+static void
+a_lone_witness_is_named_as_the_obstacle(void)
+{
+	QdbVoters	voters;
+	QdbBootstrapPlan plan;
+	QdbDirectory answers[] = {
+		{.start = 1},
+		{.kind = QDB_DIRECTORY_BLANK,.start = 2},
+		{.kind = QDB_DIRECTORY_MEMBER,.start = 3,.cluster_id = "old"}
+	};
+
+	CHECK(qdb_read_voters("db1, db2, db3/witness", 8432, &voters, plan.why));
+	for (answers[0].kind = QDB_DIRECTORY_BLANK; answers[0].kind <= QDB_DIRECTORY_COPY; answers[0].kind++)
+	{
+		answers[1].kind = QDB_DIRECTORY_BLANK;
+		qdb_plan_bootstrap(&voters, &answers[0], answers, &plan);
+		CHECK(plan.step == QDB_BOOTSTRAP_WAIT && strstr(plan.why, "only the witness db3:8432") != NULL);
+
+		/* The silent server may be a member, which needs the witness's WAL. */
+		answers[1].kind = QDB_DIRECTORY_UNKNOWN;
+		qdb_plan_bootstrap(&voters, &answers[0], answers, &plan);
+		CHECK(plan.step == QDB_BOOTSTRAP_WAIT && strstr(plan.why, "waiting for db2:8432 to answer") != NULL);
+	}
+}
+
 static const Test tests[] = {
+	TEST(a_lone_witness_is_named_as_the_obstacle),
 	TEST(a_seed_joins_only_its_own_cluster),
 	TEST(no_schedule_violates_the_invariant),
 	TEST(each_removed_rule_is_detected),

@@ -133,6 +133,30 @@ may_be_replaced(const Survey *survey, int member)
 						"empty this server's data directory to let it join", name_of(survey, member).text);
 }
 
+/*
+ * Is a server with tables among the members?  A witness alone can neither admit servers nor be recovered.  It may
+ * have commits that no backup has, and only its disk shows that a cluster exists (I17), so a user must give it up.
+ */
+static bool
+check_data_member(const Survey *survey, int member)
+{
+	int			silent = -1;
+
+	for (int i = 0; i < (int) survey->voters->n; i++)
+	{
+		const QdbDirectory *other = &survey->answers[i];
+
+		if (other->kind == QDB_DIRECTORY_MEMBER && (other->admits || !survey->voters->entries[i].witness))
+			return true;
+		if (other->kind == QDB_DIRECTORY_UNKNOWN && !survey->voters->entries[i].witness)
+			silent = i;
+	}
+	if (silent >= 0)
+		return wait_because(survey, "waiting for %s to answer", name_of(survey, silent).text);
+	return wait_because(survey, "only the witness %s is still a member; if the data nodes are lost for good, "
+						"stop its host and delete quantadb_witness there, or its volume", name_of(survey, member).text);
+}
+
 /* "member" is an entry that answered as a member. */
 static bool
 plan_join(const Survey *survey, int member)
@@ -156,7 +180,7 @@ plan_join(const Survey *survey, int member)
 	}
 	if (named < 0)
 		return wait_because(survey, "waiting for %s to become a member", name_of(survey, member).text);
-	if (!may_be_replaced(survey, named))
+	if (!check_data_member(survey, named) || !may_be_replaced(survey, named))
 		return false;
 	if (through < 0 && survey->answers[named].promised.number != 0)
 		return wait_because(survey, "the new cluster of %s has no majority; " QDB_FORMING_REMEDY, name_of(survey, named).text);
