@@ -176,6 +176,23 @@ subtest "the router's account" => sub {
 	is_deeply($pod->(upgrade($repaired, %sleeps)), $pod->($repaired), 'but only once');
 };
 
+subtest 'pods that are not ready' => sub {
+	my $replaces_all = sub {
+		my (%ready) = @_;
+		my $objects = { %{ dclone($new) }, map { object('Pod', "db-$_") } 0 .. 2 };
+		$objects->{'StatefulSet/db'}{status}{replicas} = 3;
+		$objects->{"Pod/db-$_"}{status} = {
+			conditions => [ { type => 'Ready', status => 'False', lastTransitionTime => '2026-01-01T00:00:00Z' } ],
+			containerStatuses => [ map { { name => $_, ready => $ready{$_} } } sort keys %ready ] } for 0 .. 2;
+
+		# Helm prints the hook last, so it takes the place of the StatefulSet here.
+		return must(upgrade($objects, %app))->{'StatefulSet/db'}{metadata}{annotations}{'helm.sh/hook'};
+	};
+	ok($replaces_all->(postgres => $false, exporter => $true), 'are replaced at once if no server is ready');
+	ok($replaces_all->(postgres => $true, exporter => $true), 'or their nodes are lost');
+	ok(!$replaces_all->(postgres => $true, exporter => $false), 'but not if only a sidecar fails');
+};
+
 subtest 'text in the objects' => sub {
 	my $text = "x\n---\nkind: Pod\x{2028}items: []\x{85}rest: #";
 	my $changed = dclone($new);

@@ -4,7 +4,8 @@ StatefulSet's name, and the checksum of its new pod template.
 
 A rolling update replaces the last pod and waits until it is ready, which it never is without the others.
 If no pod is ready, replacing them all interrupts no client.  A pod that was ready within the last minute
-counts as ready, because a failover may be all that it waits for.
+counts as ready, because a failover may be all that it waits for.  So does one in which only a sidecar fails,
+because its server still has sessions, and gets new ones from the router pods.
 */}}
 {{- define "quantadb.stuck" -}}
 {{- $ := first . -}}
@@ -17,9 +18,18 @@ counts as ready, because a failover may be all that it waits for.
 {{- range until (dig "spec" "replicas" 0 $set | int | max $pods | int) -}}
   {{- $status := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "status" dict -}}
   {{- $started := "" -}}
+  {{- $serves := false -}}
+  {{- $sidecarFails := false -}}
   {{- range $status.containerStatuses -}}
-    {{- if eq .name "postgres" }}{{ $started = dig "state" "running" "startedAt" "" . }}{{ end -}}
+    {{- if eq .name "postgres" -}}
+      {{- $started = dig "state" "running" "startedAt" "" . -}}
+      {{- $serves = .ready -}}
+    {{- else if not .ready -}}
+      {{- $sidecarFails = true -}}
+    {{- end -}}
   {{- end -}}
+  {{- /* On a lost node, the statuses of all containers stay as they were. */ -}}
+  {{- if and $serves $sidecarFails }}{{ $stuck = false }}{{ end -}}
   {{- range $status.conditions -}}
     {{- if eq .type "Ready" -}}
       {{- $since := .lastTransitionTime | default "" -}}
