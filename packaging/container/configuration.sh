@@ -17,6 +17,13 @@ assign() {	# parameter, value; prints nothing if the value is empty
 # Print the value that the server would use.
 setting() { postgres "${server_options[@]}" -C "$1"; }
 
+# The same for a parameter that only a configuration file defines.  If none does, the error names it.
+optional_setting() {
+	local error
+	setting "$1" 2>/dev/null || error=$(setting "$1" 2>&1) || [[ $error == *"$1"* ]] ||
+		die "could not read parameter $1: $error"
+}
+
 # A file that the command line names takes the place of postgresql.conf.
 include_user_file() {
 	local option file=

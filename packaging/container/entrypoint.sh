@@ -16,6 +16,7 @@ parts=$(dirname "$(readlink -f "$0")")
 	. "$parts/configuration.sh"
 	. "$parts/data_directory.sh"
 	. "$parts/initialize.sh"
+	. "$parts/peers.sh"
 	. "$parts/version.sh"
 	. "$parts/upgrade.sh"
 }
@@ -66,21 +67,26 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
 	else
 		create_blank_directory
 		# Filling the directory would make no difference, so the cluster can form without a restart.
-		has_initial_content || ask_the_others=false
+		replicas=$(optional_setting "$replicas_parameter")
+		has_initial_content || [ -n "$replicas" ] || ask_the_others=false
 	fi
 fi
 # A server that is cloned in place never leaves the loop below.
 follow_accounts
-stop_to_seed=off
+stop_to_seed=off pause=1
 [ "${QUANTADB_SEED:-}" != backup ] || stop_to_seed=on
 while [ -n "$voters" ] && $ask_the_others && is_unfilled; do
 	run_blank_server $stop_to_seed
 	if [ -e "$PGDATA/quantadb.seed_from" ]; then
 		create_seeded_directory
 		stop_to_seed=off
-	else
+	elif replicas_are_blank; then
 		say "all listed servers are blank, so this one creates the cluster's data"
 		create_filled_directory
+	else
+		# The server then looks again, because a voter's volume can come back, or the list can change.
+		sleep $pause
+		pause=$((pause < 16 ? 2 * pause : 30))
 	fi
 done
 

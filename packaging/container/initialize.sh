@@ -12,12 +12,14 @@ has_accounts() { [ -n "${QUANTADB_APP_DATABASE:-}${QUANTADB_PASSWORD_DIR:-}" ]; 
 needs_sql() { [ "$POSTGRES_DB" != postgres ] || [ -n "${QUANTADB_APP_DATABASE:-}" ] || compgen -G "$scripts/*" >/dev/null; }
 
 # The operator sets this parameter once a cluster has had a primary.  It is read each time, because the
-# operator takes it back on request.  Elsewhere it is not defined, and the error names it.
-has_existed() {
-	local name=quantadb_operator.existed value
-	value=$(setting $name 2>&1) || [[ $value == *"$name"* ]] || die "could not read parameter $name: $value"
-	grep -qx on <<<"$value"
+# operator takes it back on request.  Elsewhere it is not defined.
+operator_says() {	# on or off
+	local value
+	value=$(optional_setting quantadb_operator.existed) || exit
+	[ "$value" = "$1" ]
 }
+
+has_existed() { operator_says on; }
 
 # The operator recognizes the exit status.
 refuse_empty_cluster() {

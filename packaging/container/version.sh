@@ -49,14 +49,32 @@ refuse_other_version() {	# directory, versions of this image
 		hint="A router member has no data of the cluster, so you can empty its volume."
 	elif [[ $1 == "$PGDATA" && " $2 " == *" $(major_of "$guest") "* ]]; then
 		hint="Only the witness in it has been upgraded.  Use the image with both versions until /upgrade says \"done\"."
+	else
+		hint+="  If the cluster was upgraded without this node, and runs, empty the volume."
 	fi
 	die "\"$1\" has data of PostgreSQL $found, but this image has PostgreSQL $2" "$hint"
+}
+
+# A replica's volume outlives its removal from the cluster, and so can miss an upgrade.  With the same version, the
+# server would join again, which also replaces its data.
+was_left_behind() {
+	local found
+	found=$(major_of "$PGDATA")
+	[[ $found =~ ^[0-9]+$ && $found -lt $major && -e $PGDATA/quantadb/identity ]] && cluster_runs_without_this_node
+}
+
+replace_outdated_directory() {
+	say "replacing the data of PostgreSQL $(major_of "$PGDATA"), because the cluster was upgraded without this node"
+	# If the container stops meanwhile, discard_incomplete_directory must not find this file.
+	rm -f "$PGDATA/postmaster.opts"
+	create_blank_directory
 }
 
 check_only_version() {
 	[[ $(postgres --version) =~ \ ([0-9]+) ]]
 	major=${BASH_REMATCH[1]}
 	! is_exchanging_files || die "a major upgrade of \"$PGDATA\" was interrupted" "Use the image with both versions to complete it."
+	! was_left_behind || replace_outdated_directory
 	refuse_other_version "$PGDATA" "$major"
 	refuse_other_version "$guest" "$major"
 	! grep -qsx step=4 "$upgrade_files/progress" ||

@@ -168,7 +168,7 @@ is(scalar @{ render(networkPolicy => { enabled => $true, clients => [] })->{'Net
 
 my $stopped = render(%everything, replicas => 0);
 is_deeply([ map { $stopped->{$_}{spec}{replicas} } qw(StatefulSet/db StatefulSet/db-witness Deployment/db-router) ], [ 0, 0, 0 ], 'replicas=0 stops all pods');
-is_deeply($stopped->{'ConfigMap/db'}, $full->{'ConfigMap/db'}, 'and changes no vote');
+is_deeply($stopped->{'ConfigMap/db'}, render(%everything, replicas => undef)->{'ConfigMap/db'}, 'and changes no vote');
 
 my %sleep = (router => { replicas => 1 }, sleep => { after => '10min' });
 my $sleeps = render(%sleep, replicas => 4);
@@ -320,5 +320,8 @@ for my $case (
 	like($ok ? '' : $messages, $expected, 'rejected: ' . JSON::PP->new->canonical->encode(\%values));
 }
 like((helm([qw(template 1.db)]))[2], qr/set fullnameOverride/, 'rejected: a release name that no Service can have');
+
+is_deeply([ map { parameters(render(replicas => $_), 'server')->{'quantadb_container.replicas'} } 0, 3, 5 ],
+	[ undef, undef, 'db-3, db-4' ], 'the pods know which replicas to ask before they restore a backup');
 
 done_testing();

@@ -4,6 +4,8 @@ package QuantaBootstrap;
 
 use strict;
 use warnings;
+use FindBin;
+use IPC::Run;
 use Test::More;
 use parent 'QuantaCluster';
 
@@ -78,6 +80,43 @@ sub starts_blank
 		$self->create_first($i);
 	}
 	$self->configure($i, '');
+	return;
+}
+
+# Runs the image's entrypoint for node $i with its paths moved, without a container.  Takes more variables, and
+# returns the harness of IPC::Run.  Call it again with the same node to start the container again.
+sub start_container
+{
+	my ($self, $i, %variables) = @_;
+	my $node = $self->node($i);
+	my $root = "$self->{dir}/root$i";
+	QuantaCluster::run_ok(qw(mkdir -p), "$root/bin", "$root/tmp", "$root/etc/quantadb/conf.d");
+	for my $file (glob "$FindBin::RealBin/../../../packaging/container/*.sh")
+	{
+		my $copy = "$root/bin/" . $file =~ s{.*/}{}r =~ s/^wait-for-storage[.]sh$/quantadb-wait-for-storage/r;
+		next if -e $copy;
+		QuantaCluster::append_file($copy,
+			QuantaCluster::slurp($file) =~ s{(/tmp\b|/etc/quantadb|/var/run/postgresql)}{$root$1}gr);
+		chmod 0700, $copy;
+	}
+	$self->configure_container($i);
+	%variables = (PGDATA => $node->{data}, POSTGRES_HOST_AUTH_METHOD => 'trust', POSTGRES_INITDB_ARGS => '--locale=C',
+		%variables, PATH => "$root/bin:" . ($variables{PATH} // "$ENV{PG_BINDIR}:$ENV{PATH}"));
+	my @command = ('env', (map { "$_=$variables{$_}" } sort keys %variables), "$root/bin/entrypoint.sh", 'postgres');
+	return IPC::Run::start(\@command, '<', \undef, '>>', $node->{log}, '2>&1');
+}
+
+# Writes the settings of node $i into its container's conf.d.
+sub configure_container
+{
+	my ($self, $i) = @_;
+	my $etc = "$self->{dir}/root$i/etc/quantadb";
+	{
+		local $self->node($i)->{data} = $etc;
+		local $self->{conf} = "quantadb.router_replica_port = 0\n";
+		$self->write_settings($i);
+	}
+	rename "$etc/node.conf", "$etc/conf.d/node.conf" or die "could not rename $etc/node.conf: $!";
 	return;
 }
 

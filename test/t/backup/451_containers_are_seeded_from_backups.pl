@@ -2,8 +2,7 @@
 # quantadb.voters, and falls back to a clone.  The entrypoint runs with its paths moved, without a container.
 use strict;
 use warnings;
-use FindBin;
-use IPC::Run;
+use File::Basename qw(dirname);
 use QuantaBackup;
 use QuantaBootstrap;
 use Test::More;
@@ -11,30 +10,13 @@ use Test::More;
 plan skip_all => 'pgBackRest is not installed' unless -x '/usr/bin/pgbackrest';
 my $c = QuantaBootstrap->new(n => 3, voters => [1], conf => "autovacuum = off\nwal_log_hints = on\n");
 my $backups = QuantaBackup->new($c);
-my $dir = $c->{dir};
 
 sub start_container
 {
 	my ($i) = @_;
-	my $node = $c->node($i);
-	my $root = "$dir/root$i";
-	QuantaCluster::run_ok(qw(mkdir -p), "$root/bin", "$root/tmp", "$root/etc/quantadb/conf.d");
-	for my $file (glob "$FindBin::RealBin/../../../packaging/container/*.sh")
-	{
-		my $copy = "$root/bin/" . $file =~ s{.*/}{}r =~ s/^wait-for-storage[.]sh$/quantadb-wait-for-storage/r;
-		QuantaCluster::append_file($copy, QuantaCluster::slurp($file) =~ s{(/tmp\b|/etc/quantadb|/var/run/postgresql)}{$root$1}gr);
-		chmod 0700, $copy;
-	}
-	symlink(QuantaBackup::program(), "$root/bin/quantadb-backup") or die "could not create a link: $!";
-	{
-		local $node->{data} = "$root/etc/quantadb/conf.d";
-		local $c->{conf} = "quantadb.router_replica_port = 0\n";
-		$c->write_settings($i);
-	}
-	my @variables = $backups->assignments(PATH => "$root/bin:$ENV{PG_BINDIR}:$ENV{PATH}", PGDATA => $node->{data},
-		POSTGRES_HOST_AUTH_METHOD => 'trust', POSTGRES_INITDB_ARGS => '--wal-segsize=1 --locale=C',
-		QUANTADB_BACKUP => 'on', QUANTADB_SEED => 'backup');
-	$node->{container} = IPC::Run::start([ 'env', @variables, "$root/bin/entrypoint.sh", 'postgres' ], '<', \undef, '>>', $node->{log}, '2>&1');
+	$c->node($i)->{container} = $c->start_container($i, (map { split /=/, $_, 2 } $backups->assignments),
+		PATH => dirname(QuantaBackup::program()) . ":$ENV{PG_BINDIR}:$ENV{PATH}",
+		POSTGRES_INITDB_ARGS => '--wal-segsize=1 --locale=C', QUANTADB_BACKUP => 'on', QUANTADB_SEED => 'backup');
 	$c->wait_for(sub { $c->state($i) eq 'replica' }, 300, "n$i streams");
 	return $c->wait_replayed($i, 1);
 }

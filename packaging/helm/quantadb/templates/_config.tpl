@@ -9,6 +9,14 @@ component.  A witness or router has no tables, so it gets only QuantaDB's, TLS a
 {{- if not $server -}}
   {{- $_ := set $all "shared_buffers" "8MB" -}}
 {{- end -}}
+{{- if $server -}}
+  {{- /* The image asks these pods for data before it creates a cluster. */ -}}
+  {{- $replicas := list -}}
+  {{- range untilStep (int $.Values.voters) (include "quantadb.replicas" $ | int) 1 -}}
+    {{- $replicas = printf "%s-%d" (include "quantadb.name" $) . | append $replicas -}}
+  {{- end -}}
+  {{- with $replicas }}{{ $_ := join ", " . | set $all "quantadb_container.replicas" }}{{ end -}}
+{{- end -}}
 {{- if eq (last .) "witness" -}}
   {{- /* Otherwise a witness that is taken out of the list would copy the data, to join as a replica. */ -}}
   {{- $_ := set $all "quantadb.join_as" "none" -}}
