@@ -40,7 +40,7 @@ replicas_are_blank() {
 			return 1
 		elif [ "$contents" != blank ]; then
 			say "all voters are blank, but replica $address has data, which can be newer than any backup"
-			say "hint: To keep the data, make it a voter, and run quantadb_recover() there.  Otherwise empty its volume."
+			say "hint: To keep the data, make it a voter and run quantadb_recover() there.  Otherwise empty its volume."
 			return 1
 		fi
 	done <<<"$replicas"
