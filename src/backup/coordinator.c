@@ -67,20 +67,44 @@ known_backups(void)
 	return backups;
 }
 
-/* A file that cannot be removed does not count, because it would cause one backup after the other. */
-static bool
-is_needed(void)
+/*
+ * Takes the file unless a backup is running, which removes it if it has satisfied the request.  A file that cannot be
+ * removed does not count, because it would cause one backup after the other.  The journal passes the request on to the
+ * next primary, for which a first backup is due anyway.
+ */
+static void
+look_for_need(void)
 {
 	static int64 next_look_us = 0;
+	static uint64 noted_run = 0;
+	QdbBackups	backups;
 
-	if (qdb_backup_interval_s == 0)
-		return false;
-	if (!needed && qdb_co.now_us >= next_look_us)
-	{
-		next_look_us = qdb_co.now_us + LOOK_AGAIN_US;
-		needed = qdb_file_presence(NEEDED_PATH) == QDB_PRESENT && unlink(NEEDED_PATH) == 0;
-	}
-	return needed;
+	if (qdb_backup_interval_s == 0 || needed || qdb_co.now_us < next_look_us)
+		return;
+	next_look_us = qdb_co.now_us + LOOK_AGAIN_US;
+	if (qdb_file_presence(NEEDED_PATH) != QDB_PRESENT)
+		return;
+	if (job.supervisor == 0 && !(needed = unlink(NEEDED_PATH) == 0))
+		return;
+	backups = known_backups();
+	if (backups.success_us != 0 && noted_run != backups.runs)
+		qdb_note_event(QDB_BACKUP_NEEDED_EVENT, qdb_co.self.name,
+					   "the archive has a gap, or no backup from which its WAL can be restored");
+	noted_run = backups.runs;
+}
+
+/* A failed backup is retried at its own pace, and a success that is not recorded yet will end the journal's request. */
+static bool
+is_needed(const QdbBackups *backups)
+{
+	static uint64 journal_next = 0;
+	static bool owed = false;
+
+	if (journal_next != qdb_co.state->journal_next)
+		owed = qdb_backup_is_owed(qdb_co.state);
+	journal_next = qdb_co.state->journal_next;
+	return qdb_backup_interval_s > 0 &&
+		(needed || (owed && backups->failures == 0 && last_success.run <= qdb_co.state->backups.runs));
 }
 
 /* Between the reload that sets up backups and the restart that turns on archiving, the first one would fail. */
@@ -100,7 +124,7 @@ is_due(const QdbBackups *backups)
 {
 	int64		interval_us = qdb_backup_interval_s * USECS_PER_SEC;
 
-	if (is_needed())
+	if (is_needed(backups))
 		return true;
 	if (qdb_backup_time[0] == '\0')
 		return qdb_backup_is_due(backups, interval_us, qdb_unix_us());
@@ -241,6 +265,8 @@ qdb_backup_tick(void)
 	bool		primary = qdb_may_write() || qdb_co.handing_over;
 	bool		unreported;
 
+	if (primary && qdb_backup_command[0] != '\0')
+		look_for_need();
 	if (job.supervisor != 0)
 		watch_backup(primary);
 	else if (!primary || qdb_backup_command[0] == '\0')

@@ -162,6 +162,35 @@ results_are_recorded_once(void)
 	CHECK(s.backups.failures == 0 && s.backups.error[0] == '\0' && s.journal_next == first + 3);
 }
 
+static void
+note(const char *event)
+{
+	memset(&c, 0, sizeof(c));
+	c.type = QDB_CMD_NOTE;
+	c.time_us = TODAY;
+	snprintf(c.value, sizeof(c.value), "%s", event);
+	APPLY(QDB_OK);
+}
+
+static void
+only_a_success_ends_a_request(void)
+{
+	uint64_t	run = 0;
+
+	make_cluster(3);
+	s.level = 3;
+	for (int i = 0; i < QDB_MAX_JOURNAL; i++)
+	{
+		CHECK(!qdb_backup_is_owed(&s));
+		note(i % 2 == 0 ? QDB_BACKUP_NEEDED_EVENT : "archive_gap");
+		result(++run, false);
+		APPLY(QDB_OK);
+		CHECK(qdb_backup_is_owed(&s));
+		result(++run, true);
+		APPLY(QDB_OK);
+	}
+}
+
 /* Its repository is new and empty. */
 static void
 recovered_cluster_has_no_backup(void)
@@ -240,6 +269,7 @@ static const Test tests[] = {
 	TEST(time_of_day_is_parsed),
 	TEST(retries_back_off),
 	TEST(results_are_recorded_once),
+	TEST(only_a_success_ends_a_request),
 	TEST(recovered_cluster_has_no_backup),
 	TEST(verification_follows_its_results),
 	TEST(verifier_is_the_cheapest_standby),

@@ -63,6 +63,22 @@ qdb_timed_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t 
 	return has_passed(backups->success_us, since_start_us + interval_us - step_us, now_us);
 }
 
+/* This goes by the order of the entries, because their times come from different clocks. */
+bool
+qdb_backup_is_owed(const QdbState *state)
+{
+	for (uint64_t age = 0; age < state->njournal; age++)
+	{
+		const char *event = state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL].event;
+
+		if (strcmp(event, "backup") == 0)
+			return false;
+		if (strcmp(event, QDB_BACKUP_NEEDED_EVENT) == 0 || strcmp(event, "archive_gap") == 0)
+			return true;
+	}
+	return false;
+}
+
 int64_t
 qdb_parse_time_of_day(const char *text)
 {

@@ -23,6 +23,11 @@ extern bool qdb_backup_is_due(const QdbBackups *backups, int64_t interval_us, in
 extern bool qdb_timed_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t time_of_day_us,
 									int64_t now_us);
 
+#define QDB_BACKUP_NEEDED_EVENT		"backup_needed"
+
+/* Does the journal say that the archive needs a new backup, and none has succeeded since? */
+extern bool qdb_backup_is_owed(const QdbState *state);
+
 /* Parses "HH:MM".  Returns microseconds after midnight, or -1. */
 extern int64_t qdb_parse_time_of_day(const char *text);
 

@@ -28,13 +28,13 @@ static const char *const safe_settings[] = {
  * quote a setting or a program's output, "control" a request, and "link" an address of another cluster.
  */
 static const char *const safe_events[] = {
-	"archive_gap", "backoff", "backup", "backup_failed", "certificate", "clone", "clone_done", "clone_due",
-	"clone_failed", "damage_found", "damage_repaired", "differs", "donate", "drain", "fence", "force", "gate_open",
-	"held_back", "init", "join", "level", "membership_close", "no_candidate", "node_back", "node_lost", "not_chosen",
-	"open_epoch", "raft_log_lost", "recover", "release", "remove", "replace", "report", "reverted", "rewind_done",
-	"rewind_due", "rewind_failed", "role", "seat", "set", "sick", "slept", "superseded", "swap_begin", "swap_blocked",
-	"swap_end", "swap_reverse", "switchover", "switchover_failed", "trimmed", "undrain", "update", "waiting",
-	"wake_failed", "wal_released", "well", NULL
+	"archive_gap", "backoff", "backup", "backup_failed", "backup_needed", "certificate", "clone", "clone_done",
+	"clone_due", "clone_failed", "damage_found", "damage_repaired", "differs", "donate", "drain", "fence", "force",
+	"gate_open", "held_back", "init", "join", "level", "membership_close", "no_candidate", "node_back", "node_lost",
+	"not_chosen", "open_epoch", "raft_log_lost", "recover", "release", "remove", "replace", "report", "reverted",
+	"rewind_done", "rewind_due", "rewind_failed", "role", "seat", "set", "sick", "slept", "superseded", "swap_begin",
+	"swap_blocked", "swap_end", "swap_reverse", "switchover", "switchover_failed", "trimmed", "undrain", "update",
+	"waiting", "wake_failed", "wal_released", "well", NULL
 };
 
 /* Messages about tables, such as those of multi-master replication and of shards, have no tag. */

@@ -28,11 +28,11 @@ sub configure { my ($i, $setting) = @_; $c->sql($i, $_) for "ALTER SYSTEM $setti
 
 sub start_hanging
 {
-	my ($i) = @_;
+	my ($i, $request) = @_;
 	my @pids;
 	unlink "$dir/pids";
 	set_command($hang);
-	$c->sql($i, 'SELECT quantadb_backup()');
+	$request ? $request->() : $c->sql($i, 'SELECT quantadb_backup()');
 	$c->wait_for(sub { (@pids = split ' ', QuantaCluster::slurp("$dir/pids")) == 3 }, 30, 'the command runs');
 	set_command('true');
 	return @pids;
@@ -124,8 +124,14 @@ $c->wait_complete;
 is($c->sql($_, 'SELECT last_success, failures FROM quantadb_backups'), $recorded, "n$_ remembers the last backup after a restart of all nodes") for $c->all;
 is(runs(), "$runs n1", 'and no new primary has taken a backup early');
 
+# This file is how quantadb-backup asks for a backup that closes a gap in the archive.
 $p = $c->await_primary;
-@pids = start_hanging($p);
+@pids = start_hanging($p, sub { QuantaCluster::append_file($c->node($p)->{data} . '/quantadb/backup_needed', '') });
+$c->sql_becomes($p, q{SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'backup_needed'}, 't', 'a gap is noted');
 $c->stop($p);
 all_end('a shutdown ends a backup', @pids);
+my $next = $c->await_primary;
+my ($before) = split /\|/, $recorded;
+$c->sql_becomes($next, "SELECT last_success > '$before', running FROM quantadb_backups", 't|f',
+	'the next primary repeats a backup that the archive needs');
 done_testing();
