@@ -348,15 +348,16 @@ typedef struct QdbSharedReplay
 } QdbSharedReplay;
 
 /*
- * The archive has all WAL up to lsn and the history files up to timeline.
- * Neither decreases.
+ * The archive has the history files up to timeline, and the WAL of that timeline's history up to lsn.
+ * The lsn can decrease when the timeline increases; see base/archived.h.
  */
 typedef struct QdbSharedArchive
 {
 	XLogRecPtr	lsn;
 	TimeLineID	timeline;
 	XLogRecPtr	gap_from;		/* range permanently missing from the */
-	XLogRecPtr	gap_to;			/* archive, until journaled; else 0 */
+	XLogRecPtr	gap_to;			/* archive, until journaled; else 0.
+								 * Reversed: archived, and then discarded */
 	XLogRecPtr	wanted_end;		/* streamer: voters that are shutting down
 								 * wait for WAL up to here; else 0 */
 	pid_t		archiver_pid;	/* archiver: of the latest one, which may have
@@ -570,10 +571,6 @@ extern bool qdb_is_followed(void);
 
 /* True on a replica that is further behind than quantadb.max_replica_lag allows. */
 extern bool qdb_replica_lag_exceeded(int64 *lag_bytes, int64 *lag_us);
-
-/* Advance or read the position up to which the archive is complete. */
-extern void qdb_note_archived(XLogRecPtr lsn, TimeLineID timeline);
-extern void qdb_read_archived(XLogRecPtr *lsn, TimeLineID *timeline);
 
 /* Safe to call from any process, even if the worker is not running. */
 extern void qdb_wake_coordinator(void);

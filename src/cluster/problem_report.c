@@ -15,6 +15,7 @@
 #include "access/xlogrecovery.h"
 #include "utils/timestamp.h"
 
+#include "base/archived.h"
 #include "base/feature.h"
 #include "base/monitor/usage.h"
 #include "base/router_shmem.h"
@@ -238,12 +239,10 @@ static int64
 count_unarchived(void)
 {
 	static XLogRecPtr first_end = InvalidXLogRecPtr;
-	XLogRecPtr	archived;
-	TimeLineID	timeline;
+	XLogRecPtr	archived = qdb_archived_lsn(qdb_co.state);
 
 	if (first_end == InvalidXLogRecPtr)
 		first_end = qdb_co.wal_end;
-	qdb_read_archived(&archived, &timeline);
 	archived = Max(archived, first_end);
 	if (!XLogArchivingActive() || archived >= qdb_co.wal_end)
 		return 0;

@@ -10,6 +10,7 @@
 #include "access/xlog.h"
 #include "utils/guc.h"
 
+#include "base/archived.h"
 #include "base/status.h"
 #include "cluster/part.h"
 #include "config/config.h"
@@ -57,7 +58,6 @@ find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
 	QdbSlotsLost lost_here;
 	XLogRecPtr	archived;
 	XLogRecPtr	upgraded;
-	TimeLineID	timeline;
 	char		who[QDB_REASON_SIZE];
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
@@ -67,11 +67,11 @@ find_switchover_harm(uint64 target, char why[QDB_REASON_SIZE])
 			peer = qdb_shared->peers[i];
 	}
 	upgraded = qdb_shared->state.upgrade.decided_lsn;
+	archived = qdb_archived_lsn(&qdb_shared->state);
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
 	lost_here = qdb_shared->slots_lost;
 	SpinLockRelease(&qdb_shared->mutex);
-	qdb_read_archived(&archived, &timeline);
 
 	/* No node has the WAL of an earlier major version. */
 	if (archived <= upgraded)

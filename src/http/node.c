@@ -15,6 +15,7 @@
 #include "storage/fd.h"
 #include "utils/guc.h"
 
+#include "base/archived.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 
@@ -108,11 +109,9 @@ count_ready_segments(void)
 static void
 put_archive(StringInfo body, const QdbStatus *status)
 {
-	XLogRecPtr	archived;
-	TimeLineID	timeline;
+	XLogRecPtr	archived = qdb_archived_lsn(status->state);
 	int64		pending = -1;
 
-	qdb_read_archived(&archived, &timeline);
 	if (XLogArchivingActive() && !status->in_recovery)
 		pending = count_ready_segments();
 	else if (XLogArchivingActive() && archived != InvalidXLogRecPtr)

@@ -22,6 +22,7 @@
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
+#include "base/archived.h"
 #include "base/datadir/datadir.h"
 #include "slots/internal.h"
 

@@ -155,6 +155,33 @@ archive_fills_gaps_only(void)
 }
 
 static void
+archived_position_ends_where_the_histories_part(void)
+{
+	(void) set_up();
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 6) == 9 * SEG);
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 7) == 9 * SEG);
+	CHECK(qdb_archived_in_history(&s, SEG, 3) == SEG);
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 3) == 2 * SEG + SEG / 2);
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 0) == 2 * SEG + SEG / 2);
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 5) == 2 * SEG);
+	s.ngrants = 1;
+	CHECK(qdb_archived_in_history(&s, 9 * SEG, 0) == 9 * SEG);
+}
+
+static void
+abandoned_timeline_keeps_its_partial_segment(void)
+{
+	QdbArchiveView view = set_up();
+
+	CHECK(qdb_archive_is_abandoned(&s, 6, 5));
+	CHECK(!qdb_archive_is_abandoned(&s, 6, 4) && !qdb_archive_is_abandoned(&s, 6, 3));
+	s.grants[1].fork++;			/* never opened, so it has archived nothing */
+	CHECK(judge(&view, "000000030000000000000002.partial") == QDB_ARCHIVE_NOW);
+	s.grants[2].fork++;
+	CHECK(judge(&view, "000000030000000000000002.partial") == QDB_ARCHIVE_NEVER);
+}
+
+static void
 archive_parses_file_names(void)
 {
 	static const char *const bad[] = {"", "0000000", "00000001", "00000000.history", "00000001.histor", "xlogtemp.12",
@@ -175,6 +202,8 @@ static const Test tests[] = {
 	TEST(archive_never_takes_discarded_wal),
 	TEST(archive_remembers_more_than_the_grants),
 	TEST(archive_fills_gaps_only),
+	TEST(archived_position_ends_where_the_histories_part),
+	TEST(abandoned_timeline_keeps_its_partial_segment),
 	TEST(archive_parses_file_names),
 };
 

@@ -14,6 +14,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
+#include "base/archived.h"
 #include "base/bootstrap.h"
 #include "base/settings/limit_change.h"
 #include "base/status.h"
@@ -21,6 +22,8 @@
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
+
+#define ARCHIVED_LEVEL	6
 
 #define CAUGHT_UP_BYTES		(1024 * 1024)
 
@@ -377,7 +380,10 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 	note_heartbeat(peer, &beat);
 	qdb_note_level(peer, &beat);
 	note_quorum(peer, &beat);
-	qdb_note_archived(beat.archived, beat.archived_timeline);
+
+	/* A standby before 0.5.0 can combine the newest timeline with a position in WAL that was discarded. */
+	if (peer->level >= ARCHIVED_LEVEL || beat.gate_epoch != 0)
+		qdb_note_archived(beat.archived, beat.archived_timeline);
 	qdb_learn_commit(beat.known_commit);
 	qdb_note_peer_time(peer, beat.unix_us);
 

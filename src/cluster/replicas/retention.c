@@ -20,6 +20,7 @@
 
 #include "access/xlog.h"
 #include "catalog/pg_control.h"
+#include "base/archived.h"
 #include "base/datadir/control_file.h"
 #include "core/wal/retain.h"
 #include "core/election/witness.h"
@@ -116,12 +117,22 @@ limit_bytes(void)
 static XLogRecPtr
 archive_needs(void)
 {
-	XLogRecPtr	archived = qdb_co.wal_end;
-	TimeLineID	timeline;
+	return XLogArchivingActive() ? qdb_archived_lsn(qdb_co.state) : qdb_co.wal_end;
+}
 
-	if (XLogArchivingActive())
-		qdb_read_archived(&archived, &timeline);
-	return archived;
+/*
+ * A standby that gives up unarchived WAL must still know of that if it becomes the primary after a restart.  Once is
+ * enough, because an older position only overstates the gap.
+ */
+static void
+remember_backlog(XLogRecPtr archived, XLogRecPtr from)
+{
+	static bool stored = false;
+	bool		gives_up = archived != InvalidXLogRecPtr && archived < from && RecoveryInProgress();
+
+	if (gives_up && !stored)
+		qdb_store_archived();
+	stored = gives_up;
 }
 
 static void
@@ -133,7 +144,11 @@ note_archive_gap(void)
 	archive = qdb_shared->archive;
 	qdb_shared->archive.gap_to = InvalidXLogRecPtr;
 	SpinLockRelease(&qdb_shared->mutex);
-	if (archive.gap_to != InvalidXLogRecPtr)
+	if (archive.gap_to != InvalidXLogRecPtr && archive.gap_to < archive.gap_from)
+		qdb_note_event("backup_needed", qdb_co.self.name,
+					   psprintf("the promotion discarded WAL after %X/%X that had been archived; take a new base backup",
+								LSN_FORMAT_ARGS(archive.gap_to)));
+	else if (archive.gap_to != InvalidXLogRecPtr)
 		qdb_note_event("archive_gap", qdb_co.self.name,
 					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have; take a new base backup",
 								LSN_FORMAT_ARGS(archive.gap_from), LSN_FORMAT_ARGS(archive.gap_to)));
@@ -153,6 +168,10 @@ qdb_retention_turn(void)
 
 	if (qdb_co.now_us < next_us || state->epoch == 0 || qdb_self_member() == NULL)
 		return;
+
+	/* After a restart, the last primary may be the only one that knows, and it need not be the next. */
+	if (next_us == 0 && XLogArchivingActive())
+		qdb_load_archived();
 	next_us = qdb_co.now_us + TURN_US;
 	for (n = 0; n < state->nmembers; n++)
 	{
@@ -185,6 +204,8 @@ qdb_retention_turn(void)
 	note_archive_gap();
 	needs[n] = archive_needs();
 	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes());
+	if (XLogArchivingActive())
+		remember_backlog(needs[n], from);
 	for (int i = 0; i < n; i++)
 	{
 		/*

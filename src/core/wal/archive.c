@@ -99,6 +99,22 @@ qdb_last_quorum_lsn(const QdbState *state, const uint64_t *ids, size_t nstaying,
 	return (quorum_lsn + segment_size - 1) / segment_size * segment_size;
 }
 
+/* Has the primary of a timeline that was abandoned since had a partial segment of this name, with other bytes? */
+static bool
+has_rival(const QdbState *state, const QdbGrant *grant, const QdbArchiveFile *file)
+{
+	for (uint32_t i = 0; i < state->ngrants; i++)
+	{
+		const QdbGrant *other = &state->grants[i];
+		uint64_t	limit;
+
+		if (other->opened && other->parent_timeline == file->timeline && other->fork > file->begin &&
+			other->fork < file->end && !qdb_history_limit(state, grant, other->timeline, &limit))
+			return true;
+	}
+	return false;
+}
+
 QdbArchiveVerdict
 qdb_judge_archive(const QdbState *state, const QdbArchiveView *view, const QdbArchiveFile *file)
 {
@@ -127,6 +143,9 @@ qdb_judge_archive(const QdbState *state, const QdbArchiveView *view, const QdbAr
 				return QDB_ARCHIVE_WAIT;
 			return QDB_ARCHIVE_NOW;
 		case QDB_ARCHIVE_PARTIAL:
+			/* Recovery does not read it, and a clash would stop all archiving. */
+			if (has_rival(state, grant, file))
+				return QDB_ARCHIVE_NEVER;
 			return file->begin < limit && limit < file->end ? QDB_ARCHIVE_NOW : QDB_ARCHIVE_NEVER;
 		case QDB_ARCHIVE_HISTORY:
 		case QDB_ARCHIVE_LABEL:
@@ -143,4 +162,36 @@ qdb_archive_is_gap(const QdbState *state, uint32_t timeline, uint32_t number)
 
 	return grant != NULL && number > grant->parent_timeline && number < timeline &&
 		(other == NULL || !other->opened);
+}
+
+bool
+qdb_archive_is_abandoned(const QdbState *state, uint32_t timeline, uint32_t number)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(state, timeline);
+
+	return grant != NULL && number > grant->parent_timeline && number < timeline &&
+		!qdb_archive_is_gap(state, timeline, number);
+}
+
+/* Both histories are followed back until they meet, or until the grants say no more. */
+uint64_t
+qdb_archived_in_history(const QdbState *state, uint64_t lsn, uint32_t timeline)
+{
+	uint32_t	newest = state->ngrants > 0 ? state->grants[state->ngrants - 1].timeline : 0;
+
+	/* The state has not caught up with the member that reported this. */
+	if (timeline > newest)
+		return lsn;
+	while (timeline != newest)
+	{
+		uint32_t   *later = timeline > newest ? &timeline : &newest;
+		const QdbGrant *grant = qdb_grant_of_timeline(state, *later);
+
+		if (grant == NULL || grant->parent_timeline == 0 || grant->parent_timeline >= *later)
+			break;
+		if (grant->fork < lsn)
+			lsn = grant->fork;
+		*later = grant->parent_timeline;
+	}
+	return lsn;
 }

@@ -87,4 +87,13 @@ extern QdbArchiveVerdict qdb_judge_archive(const QdbState *state, const QdbArchi
  */
 extern bool qdb_archive_is_gap(const QdbState *state, uint32_t timeline, uint32_t number);
 
+/* The same for a number whose timeline was opened, and then left behind by a forced promotion. */
+extern bool qdb_archive_is_abandoned(const QdbState *state, uint32_t timeline, uint32_t number);
+
+/*
+ * The archive is complete up to "lsn" in the history of "timeline".  Returns up to where it is then complete in
+ * the history of the newest grant.  That is less if a promotion has discarded archived WAL.
+ */
+extern uint64_t qdb_archived_in_history(const QdbState *state, uint64_t lsn, uint32_t timeline);
+
 #endif							/* QDB_CORE_ARCHIVE_H */
