@@ -53,7 +53,7 @@ ok($c->log_of(1) !~ /missing from the archive/, 'a complete archive has no gap')
 
 # n3 has never been the primary.
 $c->start(3);
-$c->wait_complete;
+$c->wait_for(sub { $c->state(3) eq 'replica' }, 120, 'n3 streams');
 $c->add_row(1, 'x');
 $c->await_archiver(1);
 $c->take_away;
