@@ -83,6 +83,10 @@ typedef enum QdbRule
 	QDB_RULE_SPARE_DRAINED,		/* liveness: a drained node is not elected if
 								 * another can be */
 	QDB_RULE_DRAINED_LAST,		/* liveness: but it is if no other can */
+	QDB_RULE_REPLACE_FENCED,	/* liveness: a primary that stays fenced is
+								 * replaced, although the leader hears it */
+	QDB_RULE_TWICE_UNOPENED,	/* liveness: a winner that twice found no
+								 * quorum stands back, even after a restart */
 	QDB_RULE_CA_KEY,			/* liveness: every majority of the voters has
 								 * the CA's key */
 	QDB_RULE_EVERY_PROMISE,		/* I17: every listed server has promised, not

@@ -59,6 +59,8 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_BARE_TIMELINE] = "bare_timeline",
 	[SIM_SLOW_REPLAY] = "slow_replay",
 	[SIM_DRAINED] = "drained",
+	[SIM_BRIDGE] = "bridge",
+	[SIM_CHAIN] = "chain",
 	[SIM_REPLACED] = "replaced",
 	[SIM_RAFT_DAMAGE] = "raft_damage",
 	[SIM_LISTED] = "listed",
@@ -92,6 +94,8 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_FASTEST] = SIM_SLOW_REPLAY,
 		[QDB_RULE_SPARE_DRAINED] = SIM_DRAINED,
 		[QDB_RULE_DRAINED_LAST] = SIM_DRAINED,
+		[QDB_RULE_REPLACE_FENCED] = SIM_BRIDGE,
+		[QDB_RULE_TWICE_UNOPENED] = SIM_CHAIN,
 		[QDB_RULE_FLOOR] = SIM_DAMAGED_WAL,
 		[QDB_RULE_LOST_FLOOR] = SIM_LOST_FLOOR,
 		[QDB_RULE_KNOWN_COMMIT] = SIM_REVERTED_WAL,
@@ -182,6 +186,12 @@ sim_directed_profile(SimProfile * p)
 	{
 		p->no_reads = true;
 		p->length_us = 6 * SIM_SECOND;
+	}
+	else if (p->family == SIM_BRIDGE || p->family == SIM_CHAIN)
+	{
+		sim_omit_faults(p);
+		p->voters = 5;
+		p->length_us = (p->family == SIM_BRIDGE ? 12 : 19) * SIM_SECOND;
 	}
 	else if (p->family == SIM_LISTED)
 		p->spares = 2;
@@ -1237,6 +1247,43 @@ drained(void)
 	return 0;
 }
 
+static void
+cut_link(const SimNode * a, const SimNode * b)
+{
+	cut_both(SIM_MESH, a, b);
+	cut_both(SIM_STREAMS, a, b);
+}
+
+/*
+ * The primary reaches only one of the four other voters, so it is fenced although it is heard.  The others must go on.
+ * In a chain, that voter reaches only one more.  Its elections then need the former primary, which has the most WAL.
+ */
+static int64
+partial_partition(void)
+{
+	switch (script.step)
+	{
+		case 0:
+			if (!find_actors())
+				return POLL_US;
+			for (int i = 1; i < 4; i++)
+				cut_link(script.holder, script.other[i]);
+			if (sim.profile.family == SIM_CHAIN)
+			{
+				cut_link(script.other[0], script.other[2]);
+				cut_link(script.other[0], script.other[3]);
+			}
+			return go_on(POLL_US);
+		case 1:
+			if (next_holder() != NULL)
+				return 0;
+			if (lasts(sim.profile.length_us - 2 * SIM_SECOND))
+				sim_violation("liveness", "%s is fenced, and no other primary opens", script.holder->host);
+			return POLL_US;
+	}
+	return 0;
+}
+
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -1262,6 +1309,8 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_BARE_TIMELINE] = bare_timeline,
 	[SIM_SLOW_REPLAY] = slow_replay,
 	[SIM_DRAINED] = drained,
+	[SIM_BRIDGE] = partial_partition,
+	[SIM_CHAIN] = partial_partition,
 };
 
 static void

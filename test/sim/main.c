@@ -108,6 +108,8 @@ static const struct
 	[QDB_RULE_FASTEST] = {"fastest_replay_wins",.liveness = true},
 	[QDB_RULE_SPARE_DRAINED] = {"drained_node_stands_back",.liveness = true},
 	[QDB_RULE_DRAINED_LAST] = {"drained_node_as_last_resort",.liveness = true},
+	[QDB_RULE_REPLACE_FENCED] = {"fenced_primary_is_replaced",.liveness = true},
+	[QDB_RULE_TWICE_UNOPENED] = {"twice_unopened_stands_back",.liveness = true},
 	[QDB_RULE_EVERY_SURVIVOR] = {"every_survivor_answers"},
 	[QDB_RULE_ONE_CANDIDATE] = {"one_candidate"},
 	[QDB_RULE_MOST_WAL] = {"founder_has_most_wal"},

@@ -789,6 +789,8 @@ qdb_init_counters(QdbCounters *counters)
 const char *
 qdb_node_state_text(int node_state)
 {
+	if (node_state == QDB_NODE_FENCED)
+		return "fenced";
 	return node_state == QDB_NODE_REPLICA ? "replica" : node_state == QDB_NODE_PRIMARY ? "primary" : "";
 }
 

@@ -424,6 +424,8 @@ typedef enum SimFamily
 	SIM_BARE_TIMELINE,			/* or before its epoch record, and returns sick */
 	SIM_SLOW_REPLAY,			/* writes need a standby that is far behind */
 	SIM_DRAINED,				/* one standby is drained, or both are */
+	SIM_BRIDGE,					/* one voter of five still reaches the primary */
+	SIM_CHAIN,					/* and only one other voter reaches that one */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_RAFT_DAMAGE,			/* raft_damage.c */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */

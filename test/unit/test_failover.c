@@ -51,6 +51,29 @@ silence_primary(void)
 }
 
 static void
+heard_but_fenced(void)
+{
+	make_view(3);
+	CHECK(!qdb_fence_has_lasted(&s, 0, NOW));
+	v.peers[0].fenced_us = NOW - 2900 * MS;
+	CHECK(decide() == QDB_ACT_NONE);
+	v.peers[0].fenced_us = NOW - 60000 * MS;
+	CHECK(decide() == QDB_ACT_OPEN_EPOCH && qdb_failover_decide(&s, &v).suspicion);
+	v.leader_since_us = NOW - 2900 * MS;
+	CHECK(decide() == QDB_ACT_NONE);	/* the majority has just returned */
+	v.leader_since_us = NOW - 3000 * MS;
+	s.settings.auto_failover = false;
+	CHECK(decide() == QDB_ACT_NONE);
+	s.settings.auto_failover = true;
+	s.suspected_us = UNIX - 10000 * MS;
+	CHECK(decide() == QDB_ACT_NONE);	/* its predecessor may have fared the same */
+	s.suspected_us = 0;
+	CHECK(decide() == QDB_ACT_OPEN_EPOCH);
+	v.peers[1].able = v.peers[2].able = false;
+	CHECK(decide() == QDB_ACT_NONE);
+}
+
+static void
 table_while_seated(void)
 {
 	make_cluster(3);
@@ -69,6 +92,7 @@ table_while_seated(void)
 	CHECK(decide() == QDB_ACT_TRANSFER && qdb_failover_decide(&s, &v).member == 3);
 	v.peers[2].connected = false;
 	CHECK(decide() == QDB_ACT_NONE);	/* no majority here */
+	heard_but_fenced();
 	make_view(3);
 	silence_primary();
 	s.settings.min_failover_ms = 60000;

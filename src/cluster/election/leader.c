@@ -106,6 +106,7 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->advanced_us = peer->replay.advanced_us;
 	view->kept_from = segment_start(peer->kept_from);
 	view->quorum_epoch = peer->gate_epoch;
+	view->fenced_us = peer->gate_epoch == qdb_co.state->epoch ? peer->fenced_us : 0;
 	view->closed_membership = peer->closed_membership;
 }
 

@@ -289,9 +289,21 @@ note_end_of_holder(QdbPeer *peer, XLogRecPtr end)
 	peer->seat_epoch = last->epoch;
 }
 
+/* A primary is also fenced while it hands over, but then it asks nobody to follow. */
+static void
+note_fence(QdbPeer *peer, const QdbHeartbeat *beat)
+{
+	if (beat->gate_epoch == 0 || (beat->flags & (QDB_BEAT_LEASE_REQUEST | QDB_BEAT_FOLLOW_REQUEST)) == 0 ||
+		strcmp(beat->state, qdb_node_state_text(QDB_NODE_FENCED)) != 0)
+		peer->fenced_us = 0;
+	else if (peer->fenced_us == 0 || peer->gate_epoch != beat->gate_epoch)
+		peer->fenced_us = qdb_co.now_us;
+}
+
 static void
 note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 {
+	note_fence(peer, beat);
 	note_end_of_holder(peer, beat->wal_end);
 	peer->wal_end = beat->wal_end;
 	strlcpy(peer->state, beat->state, sizeof(peer->state));

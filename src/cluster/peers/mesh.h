@@ -88,6 +88,7 @@ typedef struct QdbPeer
 	bool		wants_upstream; /* so it passes no WAL on */
 	uint64		promised;
 	uint64		gate_epoch;
+	int64		fenced_us;		/* as in QdbPeerView */
 	uint64		closed_membership;
 	uint64		voters_digest;
 	int32		limits[QDB_NLIMITS];

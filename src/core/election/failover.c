@@ -22,6 +22,7 @@
  *		  | asked for another, and the holder does not answer  -> next epoch
  *		  | silent, but heard by another voter                 -> that one leads
  *		  | silent, heard by nobody of a majority              -> next epoch
+ *		  | heard, but fenced for long                         -> next epoch
  *		  | gate open: holder counts by the new membership     -> close the change
  *		  | gate not open within open_timeout, which begins
  *		  | again with each progress that it depends on        -> next epoch
@@ -41,6 +42,8 @@
 #define TRANSFER_AFTER_US		500000
 #define FORCE_US				3000000
 #define LATE_PRIMARY_MS			20000	/* below the default of quantadb.router_timeout */
+#define FENCED_MS				3000	/* mesh.c has replaced a dead connection by then */
+#define FENCED_AGAIN_MS			30000
 #define MAX_DOUBLINGS			6	/* of open_timeout */
 
 /* The steps of handover.c can take 16 s together, with the longest quantadb.switchover_grace. */
@@ -245,12 +248,11 @@ find_witness(const Scene *scene)
  * primary for as long as that clock was wrong.
  */
 static bool
-suspected_lately(const Scene *scene)
+suspected_lately(const Scene *scene, uint32_t within_ms)
 {
 	int64_t		age_us = scene->view->unix_us - scene->state->suspected_us;
 
-	return scene->state->suspected_us != 0 && age_us >= 0 &&
-		age_us < (int64_t) scene->state->settings.min_failover_ms * 1000;
+	return scene->state->suspected_us != 0 && age_us >= 0 && age_us < (int64_t) within_ms * 1000;
 }
 
 static bool
@@ -275,11 +277,60 @@ rule_silent(Scene *scene, QdbAction *action)
 	}
 	if (!qdb_is_majority(scene->state, ids, list_connected(scene, ids)))
 		return true;
-	if (suspected_lately(scene))
+	if (suspected_lately(scene, scene->state->settings.min_failover_ms))
 		return true;
 	action->suspicion = true;
 	set_reason(action, "a majority of voters could not reach primary %s for %u ms",
 			   name_of(scene, scene->grant->holder), (unsigned) view->patience_ms);
+	return open_epoch(scene, action);
+}
+
+bool
+qdb_fence_has_lasted(const QdbState *state, int64_t fenced_us, int64_t now_us)
+{
+	uint32_t	limit_ms = state->settings.failover_ms > FENCED_MS ? state->settings.failover_ms : FENCED_MS;
+
+	return fenced_us != 0 && now_us - fenced_us >= (int64_t) limit_ms * 1000;
+}
+
+static bool
+has_successor(const Scene *scene)
+{
+	for (uint32_t i = 0; i < scene->state->nmembers; i++)
+	{
+		const QdbMember *m = &scene->state->members[i];
+		const QdbPeerView *peer = qdb_peer_in(scene->view, m->id);
+
+		if (m->id != scene->grant->holder && qdb_is_data_voter(m) && m->priority > 0 && peer != NULL && peer->able &&
+			is_connected(scene, m->id))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * The primary's heartbeats arrive here, but too few answers reach it, so it accepts no writes.  Only the time in which
+ * this node has led counts: before that, the majority may simply have been down.  If the lease is too short for the
+ * network, every successor is fenced too, so these elections are kept apart.
+ */
+static bool
+rule_fenced(Scene *scene, QdbAction *action)
+{
+	const QdbState *state = scene->state;
+	const QdbLeaderView *view = scene->view;
+	uint64_t	ids[QDB_MAX_MEMBERS] = {0};
+
+	if (!QDB_KEEPS(QDB_RULE_REPLACE_FENCED, scene->holder != NULL && scene->grant->opened) ||
+		!qdb_fence_has_lasted(state, scene->holder->fenced_us, view->now_us) ||
+		!qdb_fence_has_lasted(state, view->leader_since_us, view->now_us))
+		return false;
+	if (!state->settings.auto_failover || !has_successor(scene) ||
+		!qdb_is_majority(state, ids, list_connected(scene, ids)) ||
+		suspected_lately(scene, FENCED_AGAIN_MS) || suspected_lately(scene, state->settings.min_failover_ms))
+		return false;
+	action->suspicion = true;
+	set_reason(action, "primary %s is fenced, because it cannot reach a majority of voters",
+			   name_of(scene, scene->grant->holder));
 	return open_epoch(scene, action);
 }
 
@@ -437,6 +488,7 @@ static const struct
 	{"new leader: listen first", rule_new_leader},
 	{"epoch open, no seat yet", rule_no_seat},
 	{"holder silent", rule_silent},
+	{"holder heard, but fenced", rule_fenced},
 	{"gate not open yet", rule_not_opened},
 	{"we hold the seat and lead Raft", rule_lead_elsewhere},
 	{"learners caught up", rule_promote_learner},

@@ -53,6 +53,9 @@ typedef struct QdbPeerView
 	/* As in QdbReplayWatch (progress.h). */
 	uint64_t	replayed;
 	int64_t		advanced_us;
+
+	int64_t		fenced_us;		/* since when it says that no majority follows
+								 * it as the primary; 0: it does not */
 } QdbPeerView;
 
 typedef struct QdbLeaderView
@@ -129,6 +132,9 @@ qdb_has_reservation(const QdbPeerView *peer)
 }
 
 extern QdbAction qdb_failover_decide(const QdbState *state, const QdbLeaderView *view);
+
+/* Has a primary that is fenced since then had the time to reconnect to the voters? */
+extern bool qdb_fence_has_lasted(const QdbState *state, int64_t fenced_us, int64_t now_us);
 
 /* ---- candidate.c ---- */
 

@@ -18,15 +18,21 @@
 #define WAIT_FOR_WANTED_MS		1000
 #define WAIT_FOR_SLEEPER_MS		5000
 
-/* It had the seat before this epoch, in this boot, and did not open. */
+/*
+ * It had the seat before this epoch, and did not open.  A restart excuses that only once, because a winner that is
+ * promoted and then reaches no quorum always restarts.
+ */
 static bool
 failed_to_open(const Scene *scene, const QdbReport *report)
 {
 	const QdbState *state = scene->state;
 	const QdbGrant *last = state->ngrants > 0 ? &state->grants[state->ngrants - 1] : NULL;
+	const QdbGrant *before = state->ngrants > 1 ? last - 1 : NULL;
 
-	return last != NULL && !last->opened && !state->seat_released &&
-		last->holder == report->member && last->boot == report->boot;
+	if (last == NULL || last->opened || state->seat_released || last->holder != report->member)
+		return false;
+	return last->boot == report->boot ||
+		QDB_KEEPS(QDB_RULE_TWICE_UNOPENED, before != NULL && !before->opened && before->holder == report->member);
 }
 
 static bool
