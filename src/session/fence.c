@@ -118,6 +118,31 @@ qdb_refuse_bootstrapping(int elevel)
 }
 
 /*
+ * The coordinator raises the fence, unless it hangs.  A commit that waits for a quorum is safe even then, but any
+ * other would be acknowledged by a primary that may have been replaced long ago.
+ */
+static bool
+is_fence_overdue(void)
+{
+	bool		replaceable;
+
+	if (qdb_shared == NULL || !qdb_shared->member ||
+		(synchronous_commit > SYNCHRONOUS_COMMIT_LOCAL_FLUSH && !qdb_shared->state.settings.async) ||
+		qdb_now_us() < (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until))
+		return false;
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	replaceable = qdb_count_voters(&qdb_shared->state) > 1;
+	LWLockRelease(qdb_shared->state_lock);
+	return replaceable;
+}
+
+static bool
+may_commit(void)
+{
+	return qdb_may_write() && !is_fence_overdue();
+}
+
+/*
  * A machine that stands still for a moment finds its lease over and is followed again at once: a
  * write waits for that as long as nobody else can have the seat.  One that is handed over is not
  * waited for, since the handover waits for writers.
@@ -130,10 +155,10 @@ outwait_fence(int64 since_us)
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	deadline += qdb_shared->state.settings.failover_ms * INT64CONST(1000);
 	LWLockRelease(qdb_shared->state_lock);
-	while (!qdb_may_write())
+	while (!may_commit())
 	{
 		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
-			return qdb_may_write();
+			return may_commit();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10,
 						 qdb_wait_event(QDB_WAIT_PRIMARY));
 		ResetLatch(MyLatch);
@@ -145,7 +170,7 @@ outwait_fence(int64 since_us)
 static bool
 may_write_again(void)
 {
-	return qdb_may_write() || outwait_fence(qdb_now_us());
+	return may_commit() || outwait_fence(qdb_now_us());
 }
 
 /* For who may only want to read: a fence that has lasted costs him no time. */

@@ -509,7 +509,10 @@ drain_for_shutdown(void)
 	int64		deadline = qdb_now_us() + qdb_switchover_grace_ms * INT64CONST(1000);
 
 	while (!qdb_shutdown_grace_ended() && !qdb_effects.drain_routed(true) && qdb_now_us() < deadline)
+	{
 		short_turn();
+		qdb_lease_turn();		/* their commits need it */
+	}
 	qdb_end_shutdown_grace();
 }
 
