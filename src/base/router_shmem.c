@@ -12,14 +12,17 @@
 #include <sys/mman.h>
 
 #include "base/router_pool.h"
+#include "base/shared.h"
 
 #define READ_ATTEMPTS	100
+#define ROUTER_STUCK_US	(5 * USECS_PER_SEC)
 
 typedef struct RouterSlot
 {
 	pg_atomic_uint64 counts[QDB_ROUTER_NCOUNTS];
 	pg_atomic_uint64 epoch;		/* the epoch that position belongs to */
 	pg_atomic_uint64 position;
+	pg_atomic_uint64 beat_us;
 	pg_atomic_uint32 change_count;	/* odd while status is being written */
 	QdbLinkStatus status;
 } RouterSlot;
@@ -55,6 +58,7 @@ qdb_make_router_shmem(void)
 			pg_atomic_init_u64(&own->counts[i], 0);
 		pg_atomic_init_u64(&own->epoch, 0);
 		pg_atomic_init_u64(&own->position, 0);
+		pg_atomic_init_u64(&own->beat_us, 0);
 		pg_atomic_init_u32(&own->change_count, 0);
 	}
 	own = &shmem->slots[QDB_MAIN_ROUTER];
@@ -181,6 +185,7 @@ qdb_claim_router_shmem(int number)
 	if (fcntl(lock_fd, F_SETLK, &lock) != 0)
 		return false;
 	own = &shmem->slots[number];
+	qdb_post_router_beat(qdb_now_us());
 	return true;
 }
 
@@ -202,6 +207,23 @@ pid_t
 qdb_link_router_pid(int slot)
 {
 	return pid_of(slot + 1);
+}
+
+void
+qdb_post_router_beat(int64 now_us)
+{
+	pg_atomic_write_u64(&own->beat_us, now_us);
+}
+
+const char *
+qdb_router_fault(int64 watched_us)
+{
+	RouterSlot *router = &shmem->slots[QDB_MAIN_ROUTER];
+	int64		beat_us = pg_atomic_read_u64(&router->beat_us);
+
+	if (qdb_router_pid() == 0 || pg_atomic_read_u64(&router->counts[QDB_ROUTER_LISTENS]) == 0)
+		return "is not listening";
+	return qdb_now_us() - Max(beat_us, watched_us) >= ROUTER_STUCK_US ? "is not responding" : NULL;
 }
 
 void

@@ -151,6 +151,15 @@ extern bool qdb_claim_router_shmem(int number);
 extern pid_t qdb_router_pid(void);	/* 0 if no router is running */
 extern pid_t qdb_link_router_pid(int slot);
 
+/* A router calls this at least once a second. */
+extern void qdb_post_router_beat(int64 now_us);
+
+/*
+ * "is not listening" or "is not responding" if clients cannot use the main router, else NULL.  Silence before
+ * watched_us does not count.
+ */
+extern const char *qdb_router_fault(int64 watched_us);
+
 extern QdbRouterHold *qdb_router_hold(void);
 extern void qdb_want_router_hold(uint64 hold);	/* also wakes the router */
 

@@ -405,6 +405,8 @@ typedef struct QdbSharedWorkers
 	pid_t		http_pid;
 	int64		coordinator_beat_us;	/* monotonic; updated in each loop
 										 * iteration */
+	int64		streamer_beat_us;	/* likewise, at least once a second */
+	int64		http_beat_us;
 } QdbSharedWorkers;
 
 /* The witness that this server runs alongside its databases (witness/witness.h). */

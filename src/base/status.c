@@ -27,6 +27,8 @@
 /* The coordinator turns many times a second; one that stands still is stuck. */
 #define COORDINATOR_STUCK_US	(5 * INT64CONST(1000000))
 
+#define COORDINATOR_STUCK_WHY	"the coordinator process is not responding"
+
 bool
 qdb_coordinator_beats(const QdbStatus *status)
 {
@@ -383,6 +385,35 @@ count_can_lose(const QdbStatus *status)
 	return able < 2 ? 0 : Min(able - 1, qdb_can_lose(status->state, sound, n));
 }
 
+/*
+ * What a coordinator has published goes out of date when it stops running, and the others may have elected another
+ * primary.  A primary whose lease is still valid knows that they have not.  The caller holds mutex.
+ */
+static bool
+is_outdated(void)
+{
+	int64		beat = qdb_shared->workers.coordinator_beat_us;
+	int64		now = qdb_now_us();
+
+	return qdb_shared->member && beat != 0 && now - beat >= COORDINATOR_STUCK_US &&
+		now >= (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until);
+}
+
+/* Such a node shows what one that is cut off would. */
+static void
+withdraw_claims(QdbStatus *status)
+{
+	strlcpy(status->service.failure, COORDINATOR_STUCK_WHY, sizeof(status->service.failure));
+	strlcpy(status->why_not, COORDINATOR_STUCK_WHY, sizeof(status->why_not));
+	status->raft_state = 0;
+	status->raft_leader = 0;
+	status->fenced |= status->node_state == QDB_NODE_PRIMARY;
+	if (status->node_state == QDB_NODE_PRIMARY)
+		status->node_state = QDB_NODE_FENCED;
+	else if (status->node_state == QDB_NODE_REPLICA)
+		status->node_state = QDB_NODE_FOLLOWER;
+}
+
 /* The short fields of shared memory that change at once; the caller holds mutex. */
 static void
 copy_short_fields(QdbStatus *status)
@@ -402,6 +433,9 @@ copy_short_fields(QdbStatus *status)
 	status->upstream = qdb_streaming_from();
 	memcpy(status->why_not, qdb_shared->why_not, sizeof(status->why_not));
 	status->why_not[sizeof(status->why_not) - 1] = '\0';
+	status->outdated = is_outdated();
+	if (status->outdated)
+		withdraw_claims(status);
 }
 
 /* What follows from them, and what PostgreSQL says of itself. */
@@ -464,7 +498,9 @@ qdb_collect_status(void)
 	memcpy(streams, qdb_shared->streams, sizeof(qdb_shared->streams));
 	SpinLockRelease(&qdb_shared->mutex);
 	fill_own(status);
-	status->primary = current_primary(status->state);
+	for (int i = 0; i < QDB_MAX_MEMBERS && status->outdated; i++)
+		peers[i].connected = false;
+	status->primary = status->outdated ? NULL : current_primary(status->state);
 	status->xids_exhausted = status->primary != NULL && qdb_reports_exhausted_xids(status->primary->id);
 
 	status->nnodes = Min(status->state->nmembers, QDB_MAX_MEMBERS);

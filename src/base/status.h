@@ -51,6 +51,7 @@ typedef struct QdbStatus
 	bool		may_write;
 	bool		followed;		/* the open primary, by a majority */
 	bool		fenced;
+	bool		outdated;		/* the coordinator hangs, so no role or peer is shown as working */
 	QdbSharedService service;
 	uint64		self;			/* member id, 0 when no member */
 	uint64		seat_epoch;

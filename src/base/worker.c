@@ -125,6 +125,14 @@ qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot)
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
+void
+qdb_worker_beat(int64 *beat_slot, int64 now_us)
+{
+	SpinLockAcquire(&qdb_shared->mutex);
+	*beat_slot = now_us;
+	SpinLockRelease(&qdb_shared->mutex);
+}
+
 bool
 qdb_stop_ahead(void)
 {

@@ -61,6 +61,9 @@ extern void qdb_register_workers(void);
  * *latch_slot.  qdb_worker_shutdown_requested() returns true after SIGTERM.
  */
 extern void qdb_worker_begin(Latch **latch_slot, pid_t *pid_slot);
+
+/* Shows that the loop of this worker runs. */
+extern void qdb_worker_beat(int64 *beat_slot, int64 now_us);
 extern bool qdb_worker_shutdown_requested(void);
 
 /* Does a process of this server show one of these wait events? */

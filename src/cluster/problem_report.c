@@ -26,6 +26,7 @@
 #define LOOK_US				USECS_PER_SEC
 #define REPORT_LIFE_US		(5 * USECS_PER_SEC)
 #define ROUTER_START_US		(10 * USECS_PER_SEC)
+#define WORKER_STUCK_US		(5 * USECS_PER_SEC)
 #define SLOT_BYTES			(INT64CONST(2) << 30)
 
 typedef struct Peer
@@ -36,6 +37,9 @@ typedef struct Peer
 
 static Peer peers[QDB_MAX_MEMBERS];
 static int64 stalled_us = 0;
+
+/* Since when the coordinator has run without a stall.  If the whole machine stood still, no other process is stuck. */
+static int64 watched_us = 0;
 
 /* Returns NULL if the member is not in the replicated state. */
 static Peer *
@@ -143,6 +147,29 @@ read_health(QdbNodeFacts *facts)
 	stalled_us = 0;
 }
 
+/* A worker has no beat while it starts. */
+static bool
+is_stuck(pid_t pid, int64 beat_us)
+{
+	return pid != 0 && beat_us != 0 && qdb_co.now_us - Max(beat_us, watched_us) >= WORKER_STUCK_US;
+}
+
+static void
+read_workers(QdbNodeFacts *facts)
+{
+	char	   *stuck = new_text();
+	QdbSharedWorkers workers;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	workers = qdb_shared->workers;
+	SpinLockRelease(&qdb_shared->mutex);
+	if (is_stuck(workers.http_pid, workers.http_beat_us))
+		qdb_append_name(stuck, "quantadb http");
+	if (is_stuck(workers.streamer_pid, workers.streamer_beat_us))
+		qdb_append_name(stuck, "quantadb streamer");
+	facts->stuck_workers = stuck;
+}
+
 /* The routers start when the server accepts sessions. */
 static void
 read_routers(QdbNodeFacts *facts)
@@ -156,8 +183,8 @@ read_routers(QdbNodeFacts *facts)
 		serving_since_us = qdb_co.now_us;
 	if (serving_since_us == 0 || qdb_co.now_us - serving_since_us < ROUTER_START_US)
 		return;
-	facts->router_down = qdb_router_port != 0 && (!qdb_is_witness() || qdb_is_router_member()) &&
-		(qdb_router_pid() == 0 || pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_LISTENS)) == 0);
+	if (qdb_router_port != 0 && (!qdb_is_witness() || qdb_is_router_member()))
+		facts->router_fault = qdb_router_fault(watched_us);
 	for (int i = 0; i < QDB_MAX_LINKS && !qdb_is_witness(); i++)
 	{
 		QdbLinkStatus link;
@@ -304,6 +331,7 @@ find_problems(QdbProblemList *list)
 	};
 
 	read_health(&facts);
+	read_workers(&facts);
 	read_routers(&facts);
 	read_usage(&facts);
 	read_lag(&facts);
@@ -364,6 +392,8 @@ qdb_problems_tick(void)
 
 	if (last_turn_us != 0)
 		stalled_us = Max(stalled_us, qdb_co.now_us - last_turn_us - qdb_heartbeat_interval_us());
+	if (last_turn_us == 0 || qdb_co.now_us - last_turn_us >= WORKER_STUCK_US / 2)
+		watched_us = qdb_co.now_us;
 	last_turn_us = qdb_co.now_us;
 	if (!has_changed() && qdb_co.now_us < next_look_us)
 		return;

@@ -479,7 +479,8 @@ put_router(StringInfo out)
 {
 	bool		runs = qdb_router_pid() != 0;
 
-	put_one(out, "router_up", "gauge", "1 if the router of this node is listening.", runs ? routed(QDB_ROUTER_LISTENS) : 0);
+	put_one(out, "router_up", "gauge", "1 if the router of this node is listening and responsive.",
+			qdb_router_fault(0) == NULL);
 	put_one(out, "router_clients", "gauge", "Authenticated clients connected to the router.", runs ? routed(QDB_ROUTER_CLIENTS) : 0);
 	put_one(out, "router_waiting_clients", "gauge", "Router clients waiting for a server to become available.", runs ? routed(QDB_ROUTER_WAITING) : 0);
 	put_one(out, "router_connections_total", "counter", "Connections accepted by the router.", routed(QDB_ROUTER_ACCEPTED));

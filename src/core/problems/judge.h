@@ -33,7 +33,8 @@ typedef struct QdbNodeFacts
 	bool		damage_found;	/* since the last look */
 	const char *unfit;			/* any other fault that counts in an election */
 	int64_t		stalled_us;		/* longest delay of the coordinator since the last look */
-	bool		router_down;
+	const char *stuck_workers;
+	const char *router_fault;	/* such as "is not listening" */
 	const char *links_down;
 	const char *refused_workers;
 

@@ -25,6 +25,7 @@
 	K(NOT_STREAMING, "not_streaming", WARNING, "a-node-comes-back") \
 	K(RESYNCHRONIZING, "resynchronizing", WARNING, "a-node-comes-back") \
 	K(UNHEALTHY, "member_unhealthy", WARNING, "gray-failures") \
+	K(WORKER_STUCK, "worker_stuck", WARNING, "a-worker-is-not-responding") \
 	K(DAMAGED, "damage_unrepaired", WARNING, "quantadbdamageunrepaired") \
 	K(NOT_ELIGIBLE, "not_eligible", WARNING, "a-node-is-not-eligible") \
 	K(NOT_LISTENING, "not_listening", WARNING, "clients-cannot-connect-to-a-node") \

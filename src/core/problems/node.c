@@ -51,9 +51,12 @@ judge_health(const QdbNodeFacts *f, QdbProblemList *list)
 static void
 judge_services(const QdbNodeFacts *f, QdbProblemList *list)
 {
-	if (f->router_down)
+	if (is_set(f->stuck_workers))
+		qdb_add_problem(list, QDB_PROBLEM_WORKER_STUCK, f->member, NULL,
+						"node %s has a worker that is not responding: %s", f->name, f->stuck_workers);
+	if (is_set(f->router_fault))
 		qdb_add_problem(list, QDB_PROBLEM_ROUTER_DOWN, f->member, NULL,
-						"the router of node %s is not listening", f->name);
+						"the router of node %s %s", f->name, f->router_fault);
 	if (is_set(f->links_down))
 		qdb_add_problem(list, QDB_PROBLEM_LINK_DOWN, f->member, f->links_down, "node %s cannot use a link", f->name);
 	if (is_set(f->refused_workers))

@@ -409,6 +409,7 @@ tick(void)
 	dlist_mutable_iter iter;
 
 	qdb_next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
+	qdb_post_router_beat(qdb_router_now_us);
 	if (reachable || qdb_links_are_held())
 		primary_seen_us = qdb_router_now_us;
 	if (detached)

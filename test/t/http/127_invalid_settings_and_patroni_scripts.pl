@@ -28,6 +28,7 @@ is($c->sql(1, 'SHOW quantadb.node_name'), 'n1', 'a space around a name is no par
 
 $c->init(1);
 sub answer { my ($code, $text) = $c->http(1, @_); return ($code, eval { decode_json($text) } || {}) }
+$c->await_routers(1);
 my %wanted = ('/master' => 200, '/leader' => 200, '/read-write?tag_dc=a' => 200, '/read-only' => 200, '/sync' => 503, '/synchronous' => 503,
 	'/async' => 503, '/asynchronous?lag=10MB' => 503, '/standby-leader' => 503, '/patroni' => 200, '/cluster' => 200, '/liveness' => 200,
 	'/readiness' => 200);
