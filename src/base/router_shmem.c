@@ -215,11 +215,17 @@ qdb_post_router_beat(int64 now_us)
 	pg_atomic_write_u64(&own->beat_us, now_us);
 }
 
+int64
+qdb_router_beat(void)
+{
+	return pg_atomic_read_u64(&shmem->slots[QDB_MAIN_ROUTER].beat_us);
+}
+
 const char *
 qdb_router_fault(int64 watched_us)
 {
 	RouterSlot *router = &shmem->slots[QDB_MAIN_ROUTER];
-	int64		beat_us = pg_atomic_read_u64(&router->beat_us);
+	int64		beat_us = qdb_router_beat();
 
 	if (qdb_router_pid() == 0 || pg_atomic_read_u64(&router->counts[QDB_ROUTER_LISTENS]) == 0)
 		return "is not listening";

@@ -70,7 +70,6 @@ typedef enum QdbRouterCount
 	QDB_ROUTER_PRIMARY_LOCKS,
 	QDB_ROUTER_DECLINED,		/* requests that a replica has left to the primary */
 	QDB_ROUTER_HANDOVERS,		/* blocks that began on a replica and continued on the primary */
-	QDB_ROUTER_TICKS,			/* about one per second at least, unless it hangs */
 	QDB_ROUTER_NCOUNTS
 } QdbRouterCount;
 
@@ -154,6 +153,7 @@ extern pid_t qdb_link_router_pid(int slot);
 
 /* A router calls this at least once a second. */
 extern void qdb_post_router_beat(int64 now_us);
+extern int64 qdb_router_beat(void); /* of the main router */
 
 /*
  * "is not listening" or "is not responding" if clients cannot use the main router, else NULL.  Silence before

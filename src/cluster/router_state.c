@@ -47,13 +47,13 @@ qdb_start_router(int number)
 static void
 keep_router_running(void)
 {
-	static uint64 known_ticks = 0;
+	static int64 known_beat_us = 0;
 	static int64 silent_us = 0;
-	uint64		ticks = pg_atomic_read_u64(qdb_router_count(QDB_ROUTER_TICKS));
+	int64		beat_us = qdb_router_beat();
 	pid_t		pid = qdb_router_pid();
 
-	silent_us = pid != 0 && ticks == known_ticks ? silent_us + REFRESH_US : 0;
-	known_ticks = ticks;
+	silent_us = pid != 0 && beat_us == known_beat_us ? silent_us + REFRESH_US : 0;
+	known_beat_us = beat_us;
 	if (pid == 0 && qdb_router_port != 0)
 		qdb_start_router(QDB_MAIN_ROUTER);
 	if (pid <= 0 || silent_us < Max(MIN_HANG_US, qdb_router_timeout_ms * INT64CONST(1000)))

@@ -451,7 +451,6 @@ tick(void)
 		qdb_ready_links_tick(reachable && !qdb_router_state.state.seat_released ? holder->id : 0, !detached))
 		tick_within(FAST_TICK_US);
 	qdb_publish_counts(qdb_session_memory());
-	qdb_count_routed(QDB_ROUTER_TICKS);
 }
 
 static void
