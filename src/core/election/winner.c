@@ -27,7 +27,7 @@ failed_to_open(const Scene *scene, const QdbReport *report)
 {
 	const QdbState *state = scene->state;
 	const QdbGrant *last = state->ngrants > 0 ? &state->grants[state->ngrants - 1] : NULL;
-	const QdbGrant *before = state->ngrants > 1 ? last - 1 : NULL;
+	const QdbGrant *before = state->ngrants > 1 ? &state->grants[state->ngrants - 2] : NULL;
 
 	if (last == NULL || last->opened || state->seat_released || last->holder != report->member)
 		return false;

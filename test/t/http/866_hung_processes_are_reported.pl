@@ -35,7 +35,7 @@ sub causes { return $c->sql(1, "SELECT string_agg(cause, '; ' ORDER BY cause) FR
 subtest 'the router, the HTTP server and the streamer' => sub {
 	$c->await_routers(2);
 	my @hung = (hang($c->routers(2)), hang_worker(1, 'http'), hang_worker(3, 'streamer'));
-	$c->becomes(sub { answer(2, '/readiness') }, qr/^503 .*router is not responding/, 'the router\'s node is not ready');
+	$c->becomes(sub { answer(2, '/readiness') }, qr/^503 .*router is not responding/, 'its node is not ready');
 	is(($c->http(2, '/replica'))[0], 200, 'but still a replica');
 	$c->becomes(sub { causes(q{name IN ('router_down', 'worker_stuck')}) },
 		qr/n1 .*quantadb http; .*n3 .*quantadb streamer; the router of node n2 is not responding$/, 'all are listed');
