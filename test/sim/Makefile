@@ -27,7 +27,7 @@ FEATURES += region/coordinator region/founder region/notice region/offer region/
 FEATURES += bootstrap/repair sleep/return
 
 CLUSTER  = $(filter-out $(foreach name,$(LEFT_OUT),%/$(name).c),$(wildcard src/cluster/*.c src/cluster/*/*.c)) \
-	$(FEATURES:%=src/%.c) $(RAFT) src/base/shmem.c src/base/datadir/state_file.c
+	$(FEATURES:%=src/%.c) $(RAFT) src/base/archived.c src/base/shmem.c src/base/datadir/state_file.c
 CORE     = $(wildcard src/core/*/*.c)
 SIM      = $(filter-out test/sim/image.c,$(wildcard test/sim/*.c))
 HEADERS  = $(wildcard src/*/*.h src/*/*/*.h test/sim/*.h) test/sim/Makefile
