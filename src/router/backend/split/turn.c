@@ -37,6 +37,7 @@ bool		qdb_session_splits = false;
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
 static TimeLineID floor_timeline = 0;
+static bool misses_floor = false;	/* the wait for it was canceled */
 static int64 has_readers_until_us = 0;
 static bool shows_command = false;	/* replicas must replay all WAL of this
 									 * request */
@@ -65,6 +66,10 @@ abandon_block(void)
 	pgstat_report_activity(STATE_IDLE, NULL);
 }
 
+/*
+ * A canceled request must fail here, at its first query.  If it were left to the primary, the router would have to
+ * fail its BEGIN too, and so end the session.
+ */
 static void
 await_floor(QdbCommitEnd floor)
 {
@@ -75,7 +80,8 @@ await_floor(QdbCommitEnd floor)
 	for (;;)
 	{
 		replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
-		if (qdb_has_reached(replayed, floor))
+		misses_floor = !qdb_has_reached(replayed, floor);
+		if (!misses_floor || qdb_has_kept_cancel())
 			break;
 		if (qdb_now_us() > deadline_us)
 			qdb_give_up_reading();
@@ -214,7 +220,10 @@ take_turn(QdbBytes body)
 	}
 	if (has_napped)
 		qdb_end_keeping_cancel();
-	qdb_in_router_work = has_napped = false;
+	has_napped = false;
+
+	/* A canceled request reads nothing, so it need not wait before its query is analyzed either. */
+	qdb_in_router_work = qdb_is_reader && qdb_has_kept_cancel();
 }
 
 /* The session's own commit, and those of others that it has seen, may not have waited for a quorum. */
@@ -297,4 +306,8 @@ qdb_report_split(char status)
 		qdb_report_reading(status, floor_timeline);
 	else
 		report_position();
+
+	/* The router believes that we have its floor, so we vouch for no further response until it sends another. */
+	if (misses_floor)
+		floor_timeline = 0;
 }
