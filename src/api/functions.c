@@ -287,6 +287,7 @@ qdb_sql_join_token(PG_FUNCTION_ARGS)
 	const char *role;
 	int64		ttl;
 
+	qdb_require_admin("create a join token");
 	qdb_require_arguments(fcinfo, 2);
 	qdb_require_member();
 	role = qdb_role_text(role_argument(text_to_cstring(PG_GETARG_TEXT_PP(0))));
@@ -316,8 +317,14 @@ qdb_node_argument(char *node, const struct varlena *name)
 
 /* request names no node: this one. */
 static int64
-promote(QdbRequest *request, bool force)
+promote(FunctionCallInfo fcinfo, QdbRequest *request)
 {
+	bool		force = !PG_ARGISNULL(1) && PG_GETARG_BOOL(1);
+
+	/* This comes first, because reading the catalogs takes a snapshot. */
+	if (force)
+		qdb_require_admin("force a promotion");
+	qdb_stop_holding_replay(fcinfo);
 	request->kind = QDB_REQ_PROMOTE;
 	request->args.promote.force = force;
 	qdb_run_request(request, PROMOTE_TIMEOUT_MS, "promote the node");
@@ -342,8 +349,7 @@ qdb_sql_promote(PG_FUNCTION_ARGS)
 	qdb_require_member();
 	if (!PG_ARGISNULL(0))
 		qdb_node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
-	qdb_stop_holding_replay(fcinfo);
-	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
+	PG_RETURN_INT64(promote(fcinfo, request));
 }
 
 /* The default for node is this node's name, as quantadb_status() shows it in this database. */
@@ -359,8 +365,7 @@ qdb_sql_promote_node(PG_FUNCTION_ARGS)
 	own = TextDatumGetCString(qdb_text_datum(qdb_shared->identity.name));
 	if (strcmp(own, text_to_cstring(PG_GETARG_TEXT_PP(0))) != 0)
 		qdb_node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
-	qdb_stop_holding_replay(fcinfo);
-	PG_RETURN_INT64(promote(request, !PG_ARGISNULL(1) && PG_GETARG_BOOL(1)));
+	PG_RETURN_INT64(promote(fcinfo, request));
 }
 
 /* A change of one member; where the answer has a text, it is a warning. */
@@ -385,6 +390,7 @@ qdb_sql_set_role(PG_FUNCTION_ARGS)
 {
 	int			role;
 
+	qdb_require_admin("change the role of a node");
 	qdb_refuse_in_block("quantadb_set_role()");
 	qdb_require_arguments(fcinfo, 2);
 	qdb_require_member();
@@ -396,6 +402,7 @@ qdb_sql_set_role(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_remove(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("remove a node");
 	qdb_refuse_in_block("quantadb_remove()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
@@ -411,6 +418,7 @@ qdb_sql_recover(PG_FUNCTION_ARGS)
 	char	   *name;
 	char	   *loss;
 
+	qdb_require_admin("recover the cluster");
 	qdb_refuse_in_block("quantadb_recover()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_no_witness();
@@ -470,6 +478,7 @@ qdb_sql_resume(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_set(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("change a setting of the cluster");
 	qdb_refuse_in_block("quantadb_set()");
 	qdb_require_arguments(fcinfo, 2);
 	qdb_require_member();

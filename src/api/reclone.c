@@ -48,6 +48,7 @@ qdb_sql_reclone(PG_FUNCTION_ARGS)
 	char	   *own;
 	char	   *node;
 
+	qdb_require_admin("replace the data of a node");
 	qdb_refuse_in_block("quantadb_reclone()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();

@@ -68,6 +68,7 @@ qdb_sql_api_token(PG_FUNCTION_ARGS)
 	QdbTokenText token = {0};
 	char		shown[QDB_TOKEN_TEXT_SIZE];
 
+	qdb_require_admin("create an API token");
 	qdb_require_arguments(fcinfo, 2);
 	qdb_require_member();
 	ttl = qdb_interval_us(PG_GETARG_INTERVAL_P(1));

@@ -215,6 +215,7 @@ qdb_sql_configuration(PG_FUNCTION_ARGS)
 	const char *text;
 	QdbConfigEntry entry;
 
+	qdb_require_superuser("read the configuration of the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	text = current_config(qdb_copy_state());

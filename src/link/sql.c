@@ -46,6 +46,7 @@ qdb_sql_link_token(PG_FUNCTION_ARGS)
 	QdbLinkTokenText token;
 	char		text[QDB_TOKEN_TEXT_SIZE];
 
+	qdb_require_superuser("create a link token");
 	require_links();
 	if (!qdb_new_secret(&token.id, token.secret) || !qdb_hash_secret(token.secret, args.secret_hash) ||
 		!pg_strong_random(args.seal_key, sizeof(args.seal_key)))
@@ -65,6 +66,7 @@ qdb_sql_revoke_link_token(PG_FUNCTION_ARGS)
 	QdbCmdLinkTokenRevoke args;
 	QdbCommand	command;
 
+	qdb_require_superuser("revoke a link token");
 	qdb_refuse_in_block("quantadb_revoke_link_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
@@ -206,6 +208,7 @@ qdb_sql_add_link(PG_FUNCTION_ARGS)
 	QdbLinkStatus status;
 	int			port;
 
+	qdb_require_superuser("add a link");
 	qdb_refuse_in_block("quantadb_add_link()");
 	qdb_require_arguments(fcinfo, 3);
 	require_links();
@@ -240,6 +243,7 @@ qdb_sql_drop_link(PG_FUNCTION_ARGS)
 {
 	char		name[QDB_NAME_SIZE];
 
+	qdb_require_superuser("drop a link");
 	qdb_refuse_in_block("quantadb_drop_link()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
@@ -299,6 +303,7 @@ qdb_sql_forget_link_caller(PG_FUNCTION_ARGS)
 	QdbCommand	command;
 	const char *cluster_id;
 
+	qdb_require_superuser("forget a calling cluster");
 	qdb_refuse_in_block("quantadb_forget_link_caller()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();

@@ -58,6 +58,7 @@ qdb_sql_recover_region(PG_FUNCTION_ARGS)
 	QdbRequestArgs *args = &request->args;
 	char	   *description;
 
+	qdb_require_admin("recover the cluster");
 	qdb_refuse_in_block("quantadb_recover()");
 	qdb_require_arguments(fcinfo, 3);
 	qdb_require_member();
