@@ -27,11 +27,12 @@ sub new
 
 sub secret { return '0123456789abcdef0123456789abcdef' }
 
-# The name differs from the default of quantadb.advertise_host, so a server has to discover it.
+# On loopback, the name differs from the default of quantadb.advertise_host, so a server has to discover it.
 sub entry
 {
 	my ($self, $i) = @_;
-	return 'localhost:' . $self->node($i)->{http};
+	my $node = $self->node($i);
+	return ($node->{host} eq '127.0.0.1' ? 'localhost' : $node->{host}) . ":$node->{http}";
 }
 
 sub set_secret
@@ -100,10 +101,11 @@ sub start_container
 		chmod 0700, $copy;
 	}
 	$self->configure_container($i);
+	QuantaCluster::run_ok(qw(chown -R postgres:), $root) if $> == 0;
 	%variables = (PGDATA => $node->{data}, POSTGRES_HOST_AUTH_METHOD => 'trust', POSTGRES_INITDB_ARGS => '--locale=C',
 		%variables, PATH => "$root/bin:" . ($variables{PATH} // "$ENV{PG_BINDIR}:$ENV{PATH}"));
 	my @command = ('env', (map { "$_=$variables{$_}" } sort keys %variables), "$root/bin/entrypoint.sh", 'postgres');
-	return IPC::Run::start(\@command, '<', \undef, '>>', $node->{log}, '2>&1');
+	return IPC::Run::start([ @{ $node->{enter} }, @command ], '<', \undef, '>>', $node->{log}, '2>&1');
 }
 
 # Writes the settings of node $i into its container's conf.d.
