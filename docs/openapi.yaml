@@ -77,6 +77,13 @@ paths:
       parameters:
         - {name: lag, in: query, schema: {type: string}, example: 10MB, description: "Maximum replay lag, as for /replica. An invalid value is ignored, as in Patroni"}
       responses: *health
+  /bootstrap/directory:
+    get:
+      summary: Whether this server's data directory is blank; needs no TLS
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {type: object, properties: {blank: {type: boolean}}}}}}
+        "400": {description: The request has an argument}
+        "503": {description: "The server is still starting, or is not a member and has no quantadb.voters"}
   /metrics:
     get:
       summary: Metrics in the Prometheus text format
@@ -347,7 +354,7 @@ components:
       properties: {node: {type: string, nullable: true}, name: {type: string}, severity: {type: string, enum: [critical, warning, notice]}, cause: {type: string}, runbook: {type: string}}
     Status:
       type: object
-      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, drains: {type: array, items: {type: object, properties: {node: {type: string}, since: {type: string}, remaining: {type: string, nullable: true}}}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, directory: {type: string, nullable: true, enum: [blank, data, copy, member, removed], description: "what the data directory has; null until the server knows"}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, failover_estimate: {type: object, description: "the columns of quantadb_failover_estimate()"}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
+      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, drains: {type: array, items: {type: object, properties: {node: {type: string}, since: {type: string}, remaining: {type: string, nullable: true}}}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, failover_estimate: {type: object, description: "the columns of quantadb_failover_estimate()"}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}

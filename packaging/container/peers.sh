@@ -19,26 +19,23 @@ list_addresses() {	# list in the format of quantadb.voters
 	done
 }
 
-fetch_status() {	# scheme and address, options of curl
-	curl --silent --fail --globoff --noproxy '*' --connect-timeout 3 --max-time 10 "${@:2}" "$1/cluster/status"
-}
+fetch() { curl --silent --fail --globoff --noproxy '*' --connect-timeout 3 --max-time 10 "$@"; }
 
 # The voters know nothing of a replica that has survived them, and it can have commits that no backup has.
-# A blank server has no certificate to verify.
+# A blank server has no certificate, so it can answer only on the paths that need no TLS.
 replicas_are_blank() {
-	local replicas address contents
+	local replicas address blank
 	{ replicas=$(optional_setting $replicas_parameter) && replicas=$(list_addresses "$replicas"); } || exit
 	while read -r address; do
 		[ -n "$address" ] || continue
-		contents=$({ fetch_status "https://$address" --insecure || fetch_status "http://$address"; } |
-			jq -r '.directory // empty') || contents=
-		if [ -z "$contents" ]; then
+		blank=$(fetch "http://$address/bootstrap/directory" | jq '.blank | booleans') || blank=
+		if [ -z "$blank" ]; then
 			# The operator cannot remove a pod that has no room until the cluster has a primary.
 			! operator_says off || continue
 			say "all voters are blank; waiting for replica $address to answer, because it can have the cluster's data"
 			say "hint: Start that replica, or take it out of the parameter $replicas_parameter."
 			return 1
-		elif [ "$contents" != blank ]; then
+		elif [ "$blank" != true ]; then
 			say "all voters are blank, but replica $address has data, which can be newer than any backup"
 			say "hint: To keep the data, make it a voter and run quantadb_recover() there.  Otherwise empty its volume."
 			return 1
@@ -59,7 +56,8 @@ cluster_runs_without_this_node() {
 	id=$(sed -n 's/^cluster=//p' "$PGDATA/quantadb/identity")
 	name=$(sed -n 's/^name=//p' "$PGDATA/quantadb/identity")
 	while read -r address; do
-		status=$(fetch_status "https://$address" --cacert "$PGDATA/quantadb/keys/ca.crt" --capath /dev/null) || continue
+		status=$(fetch "https://$address/cluster/status" --cacert "$PGDATA/quantadb/keys/ca.crt" --capath /dev/null) ||
+			continue
 		# Unlike --exit-status, this also fails for an empty answer.
 		[ "$(jq --arg id "$id" --arg name "$name" --argjson major "$major" '.cluster_id == $id and .healthy and
 			.postgresql == $major and all(.nodes[]; .name != $name)' <<<"$status")" != true ] || return 0

@@ -111,24 +111,6 @@ poll_bootstrap(void)
 	return WAITING_MS;
 }
 
-/* A start script asks unlisted servers for this before it fills a data directory. */
-static void
-put_status(StringInfo body)
-{
-	static const char *const kinds[] = {
-		[QDB_DIRECTORY_UNKNOWN] = NULL,
-		[QDB_DIRECTORY_BLANK] = "blank",
-		[QDB_DIRECTORY_DATA] = "data",
-		[QDB_DIRECTORY_COPY] = "copy",
-		[QDB_DIRECTORY_MEMBER] = "member",
-		[QDB_DIRECTORY_REMOVED] = "removed",
-	};
-	QdbDirectory self;
-
-	qdb_describe_self(&self);
-	qdb_put_text(body, "directory", kinds[self.kind]);
-}
-
 static const QdbCoordinatorPart part = {
 	.tick = qdb_repair_tick,
 	.poll = poll_bootstrap,
@@ -142,5 +124,4 @@ const QdbFeature qdb_bootstrap_feature = {
 	.shmem_startup = qdb_bootstrap_shmem_startup,
 	.coordinator = &part,
 	.routes = qdb_bootstrap_routes,
-	.put_status = put_status,
 };

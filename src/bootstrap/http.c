@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * http.c
- *		Answer POST /bootstrap.
+ *		Answer POST /bootstrap and GET /bootstrap/directory.
  *
- * Servers that know the cluster's secret use this route to find, create and join
- * the cluster.  See core/bootstrap/bootstrap_message.h.
+ * Servers that know the cluster's secret use the first route to find, create and
+ * join the cluster.  See core/bootstrap/bootstrap_message.h.
  *
  * Process: http.
  *
@@ -145,8 +145,30 @@ post_bootstrap(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl 
 	return false;
 }
 
+/*
+ * A start script asks unlisted servers for this before it fills a data directory.  A blank server has no certificate,
+ * so the answer goes to anyone, and says no more than the script needs.
+ */
+static bool
+get_directory(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbControl *control)
+{
+	QdbDirectory self;
+
+	qdb_describe_self(&self);
+	if (self.kind == QDB_DIRECTORY_UNKNOWN)
+	{
+		qdb_answer_error(answer, 503, "this server has not inspected its data directory",
+						 "The server is still starting, or quantadb.voters is not set.", NULL);
+		return false;
+	}
+	answer->status = 200;
+	appendStringInfo(&answer->body, "{\"blank\": %s}\n", self.kind == QDB_DIRECTORY_BLANK ? "true" : "false");
+	return false;
+}
+
 /* The messages authenticate themselves, and their senders have no certificates yet. */
 const QdbHttpRoute qdb_bootstrap_routes[] = {
 	{QDB_CHANGING_ROUTE("/bootstrap", POST),.unauthenticated = post_bootstrap},
+	{"/bootstrap/directory", QDB_METHOD_GET, "GET, HEAD, OPTIONS", NULL, "",.unauthenticated = get_directory},
 	{NULL}
 };
