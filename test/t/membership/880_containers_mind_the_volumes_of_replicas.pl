@@ -47,6 +47,16 @@ replace_file($ca_file, QuantaCluster::run_ok(qw(openssl req -x509 -newkey ec -pk
 	qw(-nodes -subj /CN=other -keyout), "$c->{dir}/other.key"));
 ok(!start_replica() && QuantaCluster::slurp($version_file) eq "14\n", 'and one whose CA does not know the voters');
 replace_file($ca_file, $ca);
+{
+	local $c->node(2)->{extra} = 'quantadb.join_as = none';
+	my $start = length $c->log_of(2);
+	my $container = $c->start_container(2);
+	my $decision;
+	my $decided = sub { ($decision) = substr($c->log_of(2), $start) =~ /entrypoint: (error|replacing)/ };
+	$c->wait_for($decided, 120, 'n2 decides');
+	is($decision, 'error', 'and that of a server that is not to join again') or die "n2 has deleted its data\n";
+	$container->finish;
+}
 my $replica = start_replica();
 if (!ok($replica, 'the older volume of a removed member is replaced'))
 {
