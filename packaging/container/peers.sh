@@ -43,10 +43,12 @@ replicas_are_blank() {
 	done <<<"$replicas"
 }
 
+# Print the voters, if a server with these settings would join them as a replica.
 # The configuration files in PGDATA can have parameters that this version does not know.
-list_voters_without_data_directory() (
+list_voters_to_join() (
 	PGDATA=$runtime/no_data
-	mkdir -p "$PGDATA" && write_configuration && list_addresses "$(setting quantadb.voters)"
+	mkdir -p "$PGDATA" && write_configuration && role=$(optional_setting quantadb.join_as) &&
+		[[ ${role,,} =~ ^(replica)?$ ]] && list_addresses "$(setting quantadb.voters)"
 )
 
 # Does the cluster that PGDATA belongs to accept writes with this image's version, and without this member?
@@ -61,6 +63,6 @@ cluster_runs_without_this_node() {
 		# Unlike --exit-status, this also fails for an empty answer.
 		[ "$(jq --arg id "$id" --arg name "$name" --argjson major "$major" '.cluster_id == $id and .healthy and
 			.postgresql == $major and all(.nodes[]; .name != $name)' <<<"$status")" != true ] || return 0
-	done < <(list_voters_without_data_directory)
+	done < <(list_voters_to_join)
 	return 1
 }
