@@ -127,6 +127,13 @@ extern void qdb_replay_nothing(void);
 
 /* ---- tablespace.c ---- */
 
+/*
+ * Fallback location, inside the data directory.  It cannot be in pg_tblspc,
+ * where recovery accepts only symbolic links, nor in the extension's own
+ * directory, which an administrator may remove to leave the cluster.
+ */
+#define QDB_TABLESPACES_DIR	"quantadb_tablespaces"
+
 /* In _PG_init: a member never fails to replay CREATE TABLESPACE. */
 extern void qdb_install_tablespaces(void);
 

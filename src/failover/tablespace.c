@@ -36,13 +36,6 @@
 #include "failover/own_wal.h"
 #include "server/hooks.h"
 
-/*
- * Fallback location, inside the data directory.  It cannot be in pg_tblspc,
- * where recovery accepts only symbolic links, nor in the extension's own
- * directory, which an administrator may remove to leave the cluster.
- */
-#define FALLBACK_DIR			"quantadb_tablespaces"
-
 static const RmgrData *next_rmgr;
 
 /* Create the directory if necessary, and check that it is writable. */
@@ -108,7 +101,7 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 				(errcode_for_file_access(),
 				 errmsg("could not use directory \"%s\" for tablespace %u: %m", chosen, oid),
 				 errhint("Create the directory, or set PGBACKREST_TABLESPACE_MAP_ALL to a directory for all tablespaces.")));
-	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, FALLBACK_DIR, oid);
+	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, QDB_TABLESPACES_DIR, oid);
 	ereport(WARNING,
 			(errcode_for_file_access(),
 			 errmsg("[failover] placing tablespace %u in the data directory: could not use directory \"%s\": %m", oid, location),

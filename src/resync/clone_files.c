@@ -94,14 +94,51 @@ remove_staged_state_files(QdbClone *clone)
 		qdb_fetch_fail(clone->fetch, "could not remove directory \"%s\"", path);
 }
 
-/* Where a tablespace will lie here. */
-static void
+/* False if the path is missing or out of reach.  The attempt to use it reports the latter. */
+static bool
+can_stat(const char *path, struct stat *st)
+{
+	if (stat(path, st) == 0)
+		return true;
+	if (errno != ENOENT && errno != ENOTDIR && errno != EACCES)
+		ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", path)));
+	return false;
+}
+
+/* The clone replaces pg_tblspc with all that is below it.  Any path can lead there, so the inodes are compared. */
+static bool
+is_below_links(const char *location)
+{
+	char		path[MAXPGPATH];
+	struct stat links;
+	struct stat st;
+
+	if (!can_stat("pg_tblspc", &links))
+		return false;
+	for (strlcpy(path, location, sizeof(path)); strlen(path) > 1; get_parent_directory(path))
+	{
+		if (can_stat(path, &st) && st.st_dev == links.st_dev && st.st_ino == links.st_ino)
+			return true;
+	}
+	return false;
+}
+
+/* Where a tablespace will lie here.  Returns why that is not the location, or NULL. */
+static const char *
 choose_location(QdbClone *clone, const char *location, char *chosen)
 {
-	if (qdb_is_empty_directory(location))
-		strlcpy(chosen, location, MAXPGPATH);
-	else
+	if (is_below_links(location))
+	{
+		qdb_own_tablespace_dir(psprintf("%s/" QDB_TABLESPACES_DIR, DataDir), clone->self.member, chosen);
+		return "is in pg_tblspc, which the clone replaces";
+	}
+	if (!qdb_is_empty_directory(location))
+	{
 		qdb_own_tablespace_dir(location, clone->self.member, chosen);
+		return "is not empty on this machine";
+	}
+	strlcpy(chosen, location, MAXPGPATH);
+	return NULL;
 }
 
 static bool
@@ -110,11 +147,12 @@ make_tablespace(QdbClone *clone, Oid oid, const char *location)
 	char		link[MAXPGPATH];
 	char		chosen[MAXPGPATH];
 	char		path[MAXPGPATH];
+	const char *why;
 
 	snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%u", oid);
 	if (qdb_name_exists(link))
 		return true;			/* from an earlier attempt */
-	choose_location(clone, location, chosen);
+	why = choose_location(clone, location, chosen);
 	strlcpy(path, chosen, sizeof(path));
 	if (pg_mkdir_p(path, pg_dir_create_mode) != 0 && errno != EEXIST)
 		return qdb_clone_refuse(clone, "Create the directory and make the PostgreSQL system user its owner.",
@@ -122,9 +160,9 @@ make_tablespace(QdbClone *clone, Oid oid, const char *location)
 	if (access(chosen, W_OK | X_OK) != 0)
 		return qdb_clone_refuse(clone, "Make the PostgreSQL system user the owner of the directory.",
 								"could not write to tablespace directory \"%s\": %m", chosen);
-	if (strcmp(chosen, location) != 0)
+	if (why != NULL)
 		ereport(LOG, (errmsg("[failover] placing tablespace %u in \"%s\"", oid, chosen),
-					  errdetail("Directory \"%s\" is not empty on this machine.", location)));
+					  errdetail("Directory \"%s\" %s.", location, why)));
 	if (symlink(chosen, link) != 0)
 		return fail_errno(clone, "create symbolic link", link);
 	return true;

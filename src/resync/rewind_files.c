@@ -357,7 +357,8 @@ compare_tablespaces(FileWork *work)
 		char		path[MAXPGPATH];
 		char		version[MAXPGPATH];
 
-		if (entry->d_name[0] == '.')
+		/* Any other name is the user's, and can be the location of a tablespace. */
+		if (strspn(entry->d_name, "0123456789") != strlen(entry->d_name))
 			continue;
 		snprintf(path, sizeof(path), "pg_tblspc/%s", entry->d_name);
 		snprintf(version, sizeof(version), "%s/%s", path, TABLESPACE_VERSION_DIRECTORY);
