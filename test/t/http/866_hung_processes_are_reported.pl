@@ -4,7 +4,7 @@ use warnings;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3);
+my $c = QuantaCluster->new_cluster(n => 3, conf => 'max_prepared_transactions = 1');
 $c->sql(1, $_) for 'CREATE TABLE t (x int)', q{SELECT quantadb_set('durability', 'async')};
 $c->becomes(sub { ($c->http($_, '/readiness'))[0] }, 200, "n$_ is ready") for $c->all;
 
@@ -57,11 +57,13 @@ subtest 'the coordinator of a standby' => sub {
 };
 
 subtest 'the coordinator of the primary' => sub {
+	$c->sql(1, q{BEGIN; INSERT INTO t VALUES (2); PREPARE TRANSACTION 'early'});
 	my $hung = hang_worker(1, 'coordinator');
 	$c->wait_for(sub { grep { $c->state($_) eq 'primary' } 2, 3 }, 60, 'the others have a primary');
 	$c->becomes(sub { ($c->http(1, '/liveness'))[0] }, 503, '/liveness fails');
 	is($c->state_now(1), 'fenced', 'the former primary does not claim the role');
 	like(($c->sql_try(1, 'INSERT INTO t VALUES (1)'))[2], qr/25006/, 'and acknowledges no asynchronous commit');
+	like(($c->sql_try(1, q{COMMIT PREPARED 'early'}))[2], qr/25006/, 'not even that of a prepared transaction');
 	kill 'CONT', $hung;
 	$c->becomes(sub { $c->state(1) }, 'replica', 'it rejoins');
 };
