@@ -362,6 +362,8 @@ qdb_check_utility(QdbGate gate, Node *parsetree)
 		check_alter_system((AlterSystemStmt *) parsetree);
 	if (gate == QDB_GATE_CLOSED && (!is_harmless(parsetree) || IsA(parsetree, CopyStmt)))
 		qdb_refuse_closed();
-	if (gate == QDB_GATE_FENCED && !is_harmless(parsetree) && !may_write_again())
+
+	/* The fence may be overdue, and COMMIT PREPARED does not pass qdb_check_commit. */
+	if ((gate == QDB_GATE_FENCED || gate == QDB_GATE_OPEN) && !is_harmless(parsetree) && !may_write_again())
 		qdb_refuse_write();
 }
