@@ -1,4 +1,5 @@
 # When the primary of the calling cluster hangs, its successor gets the rows and the replication slot that it held.
+# A link whose router hangs is reported.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -8,6 +9,15 @@ use Test::More;
 my $app = new_linked_cluster(n => 3, conf => "max_worker_processes = 16\nwal_retrieve_retry_interval = 200ms");
 my $store = new_linked_cluster(n => 1, conf => "wal_level = logical\nwal_sender_timeout = 0");
 my $port = add_link($app, 'store', $store);
+
+my ($router) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ / link \d/ } $app->routers(2);
+QuantaCluster::halt($router || die 'the link has no router');
+$app->sql_becomes(2, 'SELECT why_not FROM quantadb_links', qr/\(PID $router\) is not responding/,
+	'a link whose router hangs is not usable');
+$app->sql_becomes(1, q{SELECT node FROM quantadb_problems WHERE name = 'link_down'}, 'n2', 'which is a problem');
+kill 'CONT', $router;
+$app->sql_becomes(2, 'SELECT why_not IS NULL FROM quantadb_links', 't', 'until the router runs again');
+
 $_->sql(1, 'CREATE TABLE t (i int PRIMARY KEY, v text)') for $app, $store;
 $store->sql(1, q{INSERT INTO t VALUES (1, 'first'); CREATE PUBLICATION p FOR TABLE t});
 $app->sql(1, "CREATE SUBSCRIPTION s CONNECTION 'host=localhost port=$port user=postgres dbname=postgres' PUBLICATION p");
