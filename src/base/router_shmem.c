@@ -244,8 +244,16 @@ void
 qdb_read_link_status(const QdbState *state, int slot, QdbLinkStatus *status)
 {
 	RouterSlot *router = &shmem->slots[slot + 1];
-	bool		runs = qdb_link_router_pid(slot) != 0;
+	pid_t		pid = qdb_link_router_pid(slot);
+	bool		runs = pid != 0;
 
+	if (runs && qdb_now_us() - (int64) pg_atomic_read_u64(&router->beat_us) >= ROUTER_STUCK_US)
+	{
+		memset(status, 0, sizeof(*status));
+		snprintf(status->why_not, sizeof(status->why_not),
+				 "The router process of the link (PID %d) is not responding.", (int) pid);
+		return;
+	}
 	for (int i = 0; runs && i < READ_ATTEMPTS; i++)
 	{
 		uint32		change_count = pg_atomic_read_u32(&router->change_count);
