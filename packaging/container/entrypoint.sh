@@ -73,6 +73,7 @@ if [ ! -e "$PGDATA/PG_VERSION" ]; then
 fi
 # A server that is cloned in place never leaves the loop below.
 follow_accounts
+follow_cluster_as_router
 stop_to_seed=off pause=1
 [ "${QUANTADB_SEED:-}" != backup ] || stop_to_seed=on
 while [ -n "$voters" ] && $ask_the_others && is_unfilled; do

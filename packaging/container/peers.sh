@@ -66,3 +66,36 @@ cluster_runs_without_this_node() {
 	done < <(list_voters_to_join)
 	return 1
 }
+
+# Do the voters accept writes as another cluster than that of the router member here, as after a restore?
+# Their CA is unknown.  But a router has no data, and needs the secret to join.
+voters_have_another_cluster() {
+	local id address status result=1
+	id=$(sed -n 's/^cluster=//p' "$guest/quantadb/identity")
+	while read -r address; do
+		status=$(fetch "https://$address/cluster/status" --insecure) || continue
+		[ "$(jq -r .cluster_id <<<"$status")" != "$id" ] || return 1
+		[ "$(jq .healthy <<<"$status")" != true ] || result=0
+	done < <(list_addresses "$(setting quantadb.voters)")
+	return $result
+}
+
+watch_router() {	# HTTP port
+	while sleep 10 && kill -0 $$ 2>/dev/null; do
+		hosts_router || continue
+		! fetch "http://localhost:$1/readiness" >/dev/null || continue
+		voters_have_another_cluster || continue
+		say "the voters have another cluster; stopping, so that this router joins it at the next start"
+		touch "$guest/left_behind" && pg_ctl stop --silent --no-wait --mode fast && return
+	done
+}
+
+# The process must not be a child of the postmaster, or hold the lock on the data directory.
+follow_cluster_as_router() {
+	local port
+	[[ -n $voters && ${QUANTADB_JOIN_AS:-} == router ]] || return 0
+	# The server removes this directory.
+	[ ! -e "$guest/left_behind" ] || mv -T "$guest" "${guest%/*}/partial"
+	port=$(setting quantadb.http_port)
+	( (set +e; trap '' HUP; watch_router "$port") </dev/null 9<&- &)
+}
