@@ -1,0 +1,111 @@
+# A region that has missed a migration can be resynchronized, and accepts no write that the migration would discard.
+use strict;
+use warnings;
+use DBI;
+use File::Path qw(remove_tree);
+use QuantaCluster;
+use QuantaPeers;
+use Test::More;
+
+QuantaPeers::skip_unless_supported();
+my $p = QuantaPeers->new_peers(conf => "quantadb.peer_timeout = 10min\nquantadb.compare_rate = 0\n");
+my $notes = "SELECT string_agg(id::text, ' ' ORDER BY id) FROM app.notes";
+my $copy = 'LOCK app.notes; CREATE TABLE app.next (id int PRIMARY KEY); INSERT INTO app.next SELECT * FROM app.notes';
+my $rename = 'ALTER TABLE app.next RENAME TO notes';
+
+sub error_of { my ($region, $query) = @_; return ($p->sql_try($region, $query))[2] }
+sub resync { my ($region, $peer) = @_; return $p->sql($region, "SELECT quantadb_resync_peer('$peer')", timeout => 300) }
+
+sub back_up
+{
+	my ($region) = @_;
+	my $c = $p->cluster($region);
+	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo(1), '-D', "$c->{dir}/backup",
+		'-c', 'fast', '--no-sync');
+	return;
+}
+
+sub restore
+{
+	my ($region) = @_;
+	my $c = $p->cluster($region);
+	my $data = $c->node(1)->{data};
+	$c->stop(1);
+	remove_tree($data);
+	rename("$c->{dir}/backup", $data) or die "could not move the backup: $!";
+	QuantaCluster::append_file("$data/recovery.signal", '');
+	QuantaCluster::append_file("$data/postgresql.conf", "restore_command = 'false'\n");
+	$c->start(1);
+	$c->wait_for(sub { ($c->sql_try(1, 'SELECT pg_is_in_recovery()'))[1] eq 'f' }, 60, 'the recovery has ended');
+	QuantaPeers::init_cluster($c, $region);
+	return;
+}
+
+$p->sql_all(<<'SQL');
+CREATE SCHEMA app;
+CREATE TABLE app.notes (id int PRIMARY KEY);
+CREATE TABLE app.carts (region text DEFAULT quantadb_local_region(), id int, PRIMARY KEY (region, id));
+SELECT quantadb_share('app.carts', 'owned', by => 'region');
+SQL
+$p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', ddl => true)", timeout => 300);
+$p->sql('us', 'INSERT INTO app.notes VALUES (1)');
+$p->converge;
+
+# ---- the slot is lost before it has delivered the migration ----
+
+# The role keeps the other region from applying the commands.
+$p->sql('eu', 'CREATE ROLE clerk');
+my $eu = DBI->connect('dbi:Pg:' . $p->cluster('eu')->conninfo(1), '', '', { RaiseError => 1, PrintWarn => 0 });
+$eu->do("BEGIN; GRANT USAGE ON SCHEMA app TO clerk; $copy; ALTER TABLE app.notes RENAME TO former; $rename");
+$p->stop_changes('eu', 'us');
+$eu->do('COMMIT');
+$eu->disconnect;
+$p->sql('eu', "SELECT quantadb_mm.drop_slots('us')");
+$p->heal;
+resync('us', 'eu');
+$p->sql_becomes('us', 'SELECT count(*) FROM quantadb_mm.fences WHERE NOT released', '0', 'the stop has ended');
+$p->refused('us', 'INSERT INTO app.notes VALUES (-1)', qr/40001/, 'but the old table accepts no write');
+$p->sql('us', 'CREATE ROLE clerk');
+$p->converge;
+$p->sql('us', 'INSERT INTO app.notes VALUES (2)');
+$p->converge;
+$p->all_are($notes, '1 2', 'the new one does');
+
+# ---- a region is restored from a backup that predates the migration ----
+
+back_up('us');
+$p->sql_all('CREATE ROLE auditor');
+$p->sql('eu', "BEGIN; GRANT USAGE ON SCHEMA app TO auditor; $copy; DROP TABLE app.notes; $rename; COMMIT");
+$p->sql('eu', 'CREATE TABLE app.lines (region text DEFAULT quantadb_local_region(), cart int,
+	PRIMARY KEY (region, cart), FOREIGN KEY (region, cart) REFERENCES app.carts)');
+$p->converge;
+$p->sql('us', 'INSERT INTO app.notes VALUES (3)');
+$p->converge;
+restore('us');
+for my $attempt (qw(first second))
+{
+	resync('us', 'eu');
+	$p->refused('us', 'INSERT INTO app.notes VALUES (-2)', qr/55000: .* caught up with peer "eu"/,
+		"the old table accepts no write after the $attempt resynchronization");
+}
+$p->sql_becomes('us', 'SELECT why_not FROM quantadb_peers', qr/role "auditor" does not exist/, 'the view says why');
+$p->sql('us', 'CREATE ROLE auditor');
+$p->converge;
+$p->sql('us', 'INSERT INTO app.notes VALUES (4)');
+is(error_of('us', 'INSERT INTO app.carts (id) VALUES (1)'), '', 'a table does not go on waiting for its new child');
+$p->converge;
+$p->all_are($notes, '1 2 3 4', 'every note is there');
+
+# ---- so is the home of the schema ----
+
+back_up('eu');
+$p->sql('eu', 'CREATE TABLE app.posts (id serial PRIMARY KEY)');
+$p->sql('eu', 'INSERT INTO app.posts DEFAULT VALUES');
+$p->converge;
+restore('eu');
+resync('eu', 'us');
+$p->converge;
+is(error_of('eu', 'INSERT INTO app.posts DEFAULT VALUES'), '', 'a new sequence continues beyond the forgotten keys');
+$p->converge;
+$p->all_are('SELECT count(*) FROM app.posts', '2', 'and both rows are there');
+done_testing();
