@@ -121,14 +121,19 @@ COMMENT ON FUNCTION quantadb_mm.attach(name, text) IS
 	'check and free a slot for an apply worker that is about to connect';
 
 -- A region that has missed DDL fetches it once it has its peers.
+CREATE FUNCTION quantadb_mm.has_other_ddl(relation oid, theirs jsonb) RETURNS bool
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT EXISTS (
+		SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+			JOIN quantadb_mm.schemas s ON s.name = n.nspname
+		WHERE c.oid = $1 AND (theirs -> 'homes' -> quantadb_mm.schema_key(s.name) ->> 'position')::bigint <> s.position)
+$$;
+COMMENT ON FUNCTION quantadb_mm.has_other_ddl IS 'whether a peer is ahead or behind in the log of a table''s schema';
+
 CREATE FUNCTION quantadb_mm.differing_table(theirs jsonb) RETURNS text
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT min(t.name) FROM jsonb_each(theirs -> 'tables') p JOIN quantadb_mm.tables t ON t.name = p.key
-	WHERE p.value <> quantadb_mm.definition(t.name) AND NOT EXISTS (
-		SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-			JOIN quantadb_mm.schemas s ON s.name = n.nspname
-		WHERE c.oid = t.relation
-			AND (theirs -> 'homes' -> quantadb_mm.schema_key(s.name) ->> 'position')::bigint <> s.position)
+	WHERE p.value <> quantadb_mm.definition(t.name) AND NOT quantadb_mm.has_other_ddl(t.relation, theirs)
 $$;
 COMMENT ON FUNCTION quantadb_mm.differing_table(jsonb) IS 'a table that a peer shares too, but with another definition';
 
@@ -215,7 +220,9 @@ BEGIN
 			HINT = 'If it replaces the other one, stop that first. Otherwise call quantadb_remove_peer() here.';
 	END IF;
 	FOR t IN SELECT * FROM quantadb_mm.tables s
-		WHERE quantadb_mm.name_on_peer(relation, theirs) <> name AND NOT theirs -> 'tables' ? name LOOP
+		WHERE quantadb_mm.name_on_peer(relation, theirs) <> name AND NOT theirs -> 'tables' ? name
+			AND NOT quantadb_mm.has_other_ddl(relation, theirs)
+	LOOP
 		RAISE invalid_table_definition USING
 			MESSAGE = format('table %s is shared under the name %s on peer "%s"', t.relation,
 				quantadb_mm.name_on_peer(t.relation, theirs), peer),
