@@ -22,7 +22,8 @@ CREATE TABLE quantadb_mm.tables (
 	first_writer text,				-- of the rows that all regions had at that entry
 	writer text,					-- chosen at the time of sharing; null means the region's name
 	place text,						-- quantadb_mm.place() at that time
-	awaits jsonb NOT NULL DEFAULT '{}');	-- no writes until these tables are shared; each with the peer that has it
+	awaits jsonb NOT NULL DEFAULT '{}');	-- no writes until these tables are shared, or the DDL of this
+											-- quantadb_mm.schema_key() is fetched; each with the peer that has it
 COMMENT ON TABLE quantadb_mm.tables IS 'shared tables';
 SELECT pg_extension_config_dump('quantadb_mm.tables', '');
 SELECT pg_extension_config_dump('quantadb_mm.tables_id_seq', '');

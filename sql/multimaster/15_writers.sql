@@ -105,6 +105,20 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.await_family IS
 	'block_writes(), and wait for the tables that foreign keys connect with this one on the peer';
 
+-- The commands have also shared the tables that they have created.  The test avoids a lock that is rarely needed.
+CREATE FUNCTION quantadb_mm.stop_awaiting(schema_key text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	arrived text[] := ARRAY(SELECT name FROM quantadb_mm.tables) || schema_key;
+BEGIN
+	IF EXISTS (SELECT FROM quantadb_mm.tables WHERE awaits ?| arrived) THEN
+		UPDATE quantadb_mm.tables SET awaits = awaits - arrived WHERE awaits ?| arrived;
+		PERFORM quantadb_mm.reload();
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.stop_awaiting IS 'record that this region has applied the missed DDL of a schema';
+
 CREATE FUNCTION quantadb_mm.awaited_peer(t quantadb_mm.tables) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce((SELECT min(name) FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place()),

@@ -139,12 +139,15 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.remove_fences IS 'end the fences of a transaction';
 
 -- While a copy is due, the delete before this message has been dropped.  The fence then ends with the copy.
+-- In the same way, the commands for which a table was stopped can be among those that have yet to be fetched.
 CREATE FUNCTION quantadb_mm.receive_unfence(token uuid) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	UPDATE quantadb_mm.fences f SET released = true WHERE f.token = $1;
 	SELECT quantadb_mm.remove_fences(f.token) FROM quantadb_mm.fences f
 	WHERE released AND NOT EXISTS (SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name)
 		WHERE copy_due AND region = f.peer)
+		AND NOT EXISTS (SELECT FROM quantadb_mm.due_copies d, quantadb_mm.tables t
+			WHERE f.rows IS NULL AND t.id = f.table_id AND d.schema = quantadb_mm.replicated_schema(t.relation))
 $$;
 COMMENT ON FUNCTION quantadb_mm.receive_unfence IS
 	'end the fences of a transaction whose changes have arrived, and those that waited for a copy';

@@ -606,6 +606,10 @@ BEGIN
 		PERFORM quantadb_mm.postpone(s.key, 'that region cannot be reached', '5 s');
 	ELSE
 		UPDATE quantadb_mm.homes SET copy_due = false, failure = NULL WHERE name = s.key AND xmin = state;
+		IF FOUND THEN
+			PERFORM quantadb_mm.stop_awaiting(s.key);
+			PERFORM quantadb_mm.receive_unfence(NULL);
+		END IF;
 	END IF;
 EXCEPTION WHEN OTHERS THEN
 	PERFORM quantadb_mm.postpone(s.key, SQLERRM, '5 s');

@@ -246,7 +246,8 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.check_subscriber IS
 	'raise an error unless this database can take the slot of its region on a peer';
 
--- A new slot lacks the peer's earlier changes, moves and DDL.
+-- A new slot lacks the peer's earlier changes, moves and DDL.  That DDL can drop or replace a table, and a region that
+-- has been restored or removed has no fence for it.
 CREATE FUNCTION quantadb_mm.rejoin_homes(peer text, theirs jsonb, restored bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	INSERT INTO quantadb_mm.homes (name, region, term, filled)
@@ -255,6 +256,10 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	WHERE p IS NOT NULL ON CONFLICT DO NOTHING;
 	SELECT count(quantadb_mm.require_copy(name, restored AND name NOT LIKE 'schema %')) FROM quantadb_mm.homes
 	WHERE region = peer OR restored OR name LIKE 'schema %';
+	UPDATE quantadb_mm.tables t SET awaits = awaits || jsonb_build_object(s.key, peer)
+	FROM quantadb_mm.active_schemas s JOIN quantadb_mm.due_copies d ON d.name = s.key
+	WHERE (theirs -> 'homes' -> s.key ->> 'position')::bigint > s.position
+		AND s.name = quantadb_mm.replicated_schema(t.relation) AND (restored OR NOT theirs -> 'tables' ? t.name);
 	SELECT quantadb_mm.adopt_terms(theirs, ARRAY(SELECT name FROM quantadb_mm.homes));
 $$;
 COMMENT ON FUNCTION quantadb_mm.rejoin_homes IS 'have the home tables and schemas catch up with a new subscription';

@@ -33,6 +33,11 @@ BEGIN
 			THEN 'this region is not receiving changes; if that lasts, see the log of this node' END),
 		(10, 'disconnected', CASE WHEN NOT outgoing.connected
 			THEN 'the peer is not receiving changes; if that lasts, see the log of its primary' END),
+		(10.5, 'streaming', (
+			SELECT min(concat_ws(': ', format('tables of %s refuse writes until missed DDL has been applied', d.name),
+				d.failure))
+			FROM quantadb_mm.due_copies d
+			WHERE d.schema IS NOT NULL AND EXISTS (SELECT FROM quantadb_mm.tables WHERE awaits ? d.name))),
 		(11, 'streaming', 'shared table ' || quantadb_mm.differing_table(
 			theirs) || ' has another definition on the peer'),
 		(12, 'streaming', quantadb_mm.differing_default(
