@@ -57,16 +57,19 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.save_late_writes IS 'keep what a drop needs of the versions, before they start again';
 
 -- The copy of a column writes the row, so only a row whose last write is that of another region can lack it.  The
--- columns of a home table are copied in its home, in order with all writes.
+-- columns of a home table are copied in its home, in order with all writes.  The settings are those of
+-- multimaster/row_text.c.
 CREATE FUNCTION quantadb_mm.late_keys(id int, horizon bigint, whole bool, max_keys int) RETURNS jsonb
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET DateStyle = 'ISO, MDY'
+	SET TimeZone = 'UTC' SET IntervalStyle = 'postgres' SET extra_float_digits = 1 SET bytea_output = 'hex'
+	SET lc_monetary = 'C' AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.id = $1);
 	h quantadb_mm.homes := quantadb_mm.home_of(t.name);
 	key_columns text[] := coalesce(nullif(t.key, '{}'), ARRAY(SELECT jsonb_object_keys(t.columns)));
 BEGIN
 	IF whole AND t.kind = 'home' AND NOT quantadb_mm.may_write(h) AND key_columns <> '{}' THEN
-		RETURN quantadb_mm.query_as_owner(t.name, format(
+		RETURN quantadb_mm.query_table(t.relation, format(
 			'SELECT jsonb_agg(jsonb_build_object(''key'', key, ''writer'', %L)) FROM ('
 				'SELECT jsonb_object(%L::text[], ARRAY[%s]) FROM ONLY %s '
 				'WHERE (xmin::text::bigint - %s) & 4294967295 < %s LIMIT %s) r (key)',
@@ -103,7 +106,8 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.has_copied_columns IS 'whether the new columns of a row have the values of the old';
 
 -- "old" and "new" are columns, and null for a whole table.  The caller has a lock that keeps the apply workers out.
--- A report travels with the DDL, because a peer ignores it once the table is gone.
+-- A report travels with the DDL, because a peer ignores it once the table is gone.  The number of reports would
+-- let an owner guess the rows of a twin that belongs to someone else.
 CREATE FUNCTION quantadb_mm.report_late_writes(t quantadb_mm.tables, horizon bigint, successors oid[], old text[],
 	new text[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
@@ -111,8 +115,9 @@ DECLARE
 	max_keys CONSTANT int := 100000;
 	late jsonb := quantadb_mm.latest(format('SELECT quantadb_mm.late_keys(%s, %s, %L, %s)::text', t.id, horizon,
 		old IS NULL, max_keys + 1));
-	twins text[] := ARRAY(SELECT s.name FROM quantadb_mm.tables s
+	twins text[] := ARRAY(SELECT s.name FROM quantadb_mm.tables s JOIN pg_class c ON c.oid = s.relation
 		WHERE s.relation = ANY (successors) AND s.key <> '{}' AND s.key <@ t.key
+			AND pg_has_role((SELECT relowner FROM pg_class WHERE oid = t.relation), c.relowner, 'USAGE')
 			AND s.columns ?& ARRAY(SELECT jsonb_object_keys(t.columns))
 			AND NOT EXISTS (SELECT FROM unnest(s.key) k WHERE t.columns -> k <> s.columns -> k
 				AND NOT quantadb_mm.widens(t.columns ->> k, s.columns ->> k)));
@@ -171,6 +176,7 @@ COMMENT ON FUNCTION quantadb_mm.lock_for_drop IS 'take the locks of DROP TABLE';
 CREATE FUNCTION quantadb_mm.retire_table(relation oid, candidates oid[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
+	oldest int := (SELECT min(t.id) FROM quantadb_mm.leaves($1) leaf JOIN quantadb_mm.tables t ON t.relation = leaf);
 	r record;
 BEGIN
 	FOR r IN
@@ -178,7 +184,7 @@ BEGIN
 		FROM quantadb_mm.leaves($1) leaf JOIN quantadb_mm.tables t ON t.relation = leaf, pg_class c
 			CROSS JOIN quantadb_mm.leaves(c.oid) part JOIN quantadb_mm.tables s ON s.relation = part
 			LEFT JOIN quantadb_mm.recent_additions() a ON (a.relation, a.attnum) = (c.oid, 0)
-		WHERE c.oid = ANY (candidates) AND NOT relispartition AND s.id > t.id
+		WHERE c.oid = ANY (candidates) AND NOT relispartition AND s.id > oldest
 			AND c.oid IS DISTINCT FROM pg_partition_root(leaf)
 		GROUP BY t.id HAVING count(a.horizon) > 0 ORDER BY t.id
 	LOOP
@@ -255,6 +261,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	FROM pg_inherits
 	WHERE (inhparent, inhrelid) = (parent, $3) AND quantadb_mm.may_retire(caller, parent)
 		AND quantadb_mm.replicated_schema($3) = quantadb_mm.replicated_schema(parent)
+		AND EXISTS (SELECT FROM quantadb_mm.leaves($3) leaf JOIN quantadb_mm.tables t ON t.relation = leaf)
 $$;
 COMMENT ON FUNCTION quantadb_mm.prepare_detach IS 'before a partition is detached, stop the writes that would reach it';
 
