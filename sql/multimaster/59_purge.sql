@@ -10,12 +10,14 @@ COMMENT ON VIEW quantadb_mm.purgeable IS 'the deleted keys that can be purged on
 
 -- The cursor has its snapshot from before the waits.  After the first wait, every region that shares the table has
 -- the deletes.  After the second, every write that a region made before it had them has arrived here.
+-- That does not hold for the deletes of a region that has been removed.  Only a resynchronization passes those on.
 CREATE FUNCTION quantadb_mm.purge(deleted refcursor, timeout interval) RETURNS bigint
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	candidate quantadb_mm.purgeable;
 	report record;
 	lacking text[];
+	removed text[];					-- writers
 	clocks jsonb := '{}';			-- by table and writer
 	purged bigint := 0;
 BEGIN
@@ -26,10 +28,14 @@ BEGIN
 		RAISE NOTICE 'keeping the deleted keys of %, which not every peer shares', array_to_string(lacking, ', ');
 	END IF;
 	PERFORM @extschema@.quantadb_wait_for_peers(timeout);
+	removed := ARRAY(SELECT writer FROM quantadb_mm.writers WHERE EXISTS (SELECT FROM quantadb_mm.peers)
+		AND region NOT IN (SELECT name FROM quantadb_mm.peers UNION SELECT region FROM quantadb_mm.local));
 	LOOP
 		FETCH deleted INTO candidate;
 		EXIT WHEN NOT FOUND;
 		CONTINUE WHEN candidate.name = ANY (lacking);
+		CONTINUE WHEN removed <> '{}' AND EXISTS (SELECT FROM quantadb_mm.writes(candidate.version) w
+			WHERE w.clock = candidate.clock AND w.writer = ANY (removed));
 		-- Skipping the keys that are being written avoids deadlocks.
 		DELETE FROM quantadb_mm.versions WHERE ctid = (
 			SELECT ctid FROM quantadb_mm.versions
