@@ -43,16 +43,16 @@ sub restart
 	return $c->await_archiver($next);
 }
 
-# n1 has a note from its time as the primary, which n2 has outdated.
+# n1 has a note from its time as the primary, which n2 has outdated.  n2 does not come back in time to say so.
 $c->promote(2);
 $c->wait_complete;
 move_on(2, 1);
 $c->await_archiver(2);
-restart(2, 1, 2);
+restart(2, 1, 3);
 ok($c->log_of(1) !~ /missing from the archive/, 'a complete archive has no gap');
 
 # n3 has never been the primary.
-$c->start(3);
+$c->start(2);
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 120, 'n3 streams');
 $c->add_row(1, 'x');
 $c->await_archiver(1);
