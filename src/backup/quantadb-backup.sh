@@ -107,6 +107,16 @@ require_prefix() {
 
 backrest() { pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza "$@"; }
 
+print_position() { printf '%08X%08X' "0x${1%/*}" "0x${1#*/}"; }	# LSN
+
+# A forced promotion can begin a timeline before the end of a backup, which then does not lead to it.
+is_discarded() {	# a history file's path and name; a backup's last segment and LSN
+	local end lsn='[0-9A-Fa-f]{1,8}/[0-9A-Fa-f]{1,8}'
+	[[ $2 =~ ^[0-9A-F]{8}[.] && "$3 $4" =~ ^[0-9A-F]{24}\ $lsn$ ]] && ((16#${3:0:8} < 16#${2:0:8})) || return 1
+	end=$(sed -nE "s|^$((16#${3:0:8}))\s+($lsn)\s.*|\1|p" "$1")
+	[ -z "$end" ] || ((16#$(print_position "$end") < 16#$(print_position "$4")))
+}
+
 # ---- on a member ----
 
 find_superuser() {
@@ -170,17 +180,23 @@ request_backup() {	# reason
 # WAL can be restored only with a backup from which the archive leads to it.  The schedule does not know where
 # a backup went, so each primary asks the store, and asks again when the place changes.
 check_base() {	# path of the file that is about to be archived
-	local name=${1##*/} checked last per_id
+	local name=${1##*/} checked info last per_id segment lsn
 	[[ $name =~ ^[0-9A-F]{24}$ || $name == *.history ]] || return 0
 	checked="$(describe_place) ${name:0:8}"
 	[[ ! -e $checked_file || $(<$checked_file) != "$checked" ]] || return 0
 	# If the store cannot be read, archive-push reports why.
-	last=$(backrest --output=json info | jq -er --arg major "$(<PG_VERSION)" '.[0] | select(.status.code | IN(0, 1, 2, 3)) |
+	info=$(backrest --output=json info) || return 0
+	last=$(jq -er --arg major "$(<PG_VERSION)" '.[0] | select(.status.code | IN(0, 1, 2, 3)) |
 		(.db | max_by(.id) | if .version == $major then .id else null end) as $id |
-		if any(.backup[]; .database.id == $id) then (.archive[] | select(.database.id == $id).max) // "" else "" end') || return 0
+		if any(.backup[]; .database.id == $id) then (.archive[] | select(.database.id == $id).max) // "" else "" end' \
+		<<<"$info") || return 0
 	if [ -z "$last" ]; then
 		request_backup 'it has none'
-	elif [[ $name != *.history ]]; then
+	elif [[ $name == *.history ]]; then
+		read -r segment lsn < <(jq -r '.[0].backup[-1] | "\(.archive.stop) \(.lsn.stop)"' <<<"$info")
+		! is_discarded "$1" "$name" "$segment" "$lsn" ||
+			request_backup 'the newest one ended in WAL that a promotion has discarded'
+	else
 		per_id=$(((1 << 32) / $(stat -c %s "$1")))
 		(((16#${name:8:8} - 16#${last:8:8}) * per_id + 16#${name:16} - 16#${last:16} <= 1)) ||
 			request_backup "its archive has a gap after segment $last"
@@ -346,9 +362,11 @@ describe_cluster() {	# name, ID
 		files=$(jq 'map(select(.type == "file")) | length' "$work/output")
 	fi
 	jq -c --arg path "$1/$2" --argjson written "$written" --argjson files "$files" '.[0] | .db as $versions |
+		.archive as $archives |
 		(.archive | map(select(.max != null)) | max_by(.database.id)) as $archive |
 		{$path, $written, $files, last_wal: $archive.max, archive: $archive.id,
 		backups: [.backup[] | .database.id as $id | {name: .label, type, stop: .timestamp.stop,
+			segment: .archive.stop, lsn: .lsn.stop, wal: ($archives | map(select(.database.id == $id))[0].id),
 			size: .info.size, major: ($versions[] | select(.id == $id).version)}]}' \
 		"$work/info" >>"$work/clusters"
 }
@@ -375,6 +393,28 @@ list_backups() {
 
 # ---- restore ----
 
+# Recovery follows the newest timeline.  If the chosen backup does not lead there, an earlier one in its archive must.
+skip_discarded_backups() {
+	local path archive history name segment lsn
+	path=$(jq -r .path <<<"$chosen")
+	archive=$(jq -r --arg parent "archive/$stanza/" '$parent + (.wal // empty)' <<<"$chosen")
+	[ -n "$archive" ] || return 0
+	list_store "$path/$archive" --filter='[.]history$'
+	history=$(jq -r 'keys | map(select(test("^[0-9A-F]{8}[.]history$"))) | max // empty' "$work/output")
+	[ -n "$history" ] || return 0
+	repository=$prefix/$path
+	# Recovery reports the failure if it needs the file.
+	ask_store repo-get "$archive/$history" || return 0
+	jq -c --argjson chosen "$chosen" 'select(.path == $chosen.path) | . + (.backups | reverse[]) |
+		select(.wal == $chosen.wal and .stop <= $chosen.stop)' "$work/clusters" >"$work/candidates"
+	while read -r chosen; do
+		read -r name segment lsn < <(jq -r '"\(.name) \(.segment) \(.lsn)"' <<<"$chosen")
+		is_discarded "$work/output" "$history" "$segment" "$lsn" || return 0
+		say "skipping backup $name, which ended in WAL that a promotion has discarded"
+	done <"$work/candidates"
+	die "no backup leads to timeline $((16#${history:0:8})) of \"$repository\"${target:+ before $target}"
+}
+
 # Sets repository, backup_name, backup_size and last_wal: the backup that ended last, or last before the target time.
 choose_backup() {
 	local limit=null chosen newer needed used
@@ -398,6 +438,7 @@ choose_backup() {
 		say "the newer cluster $newer archived WAL but completed no backup, so its changes cannot be restored"
 		die "to restore the previous cluster without those changes, set QUANTADB_RESTORE_FROM=$(jq -r .path <<<"$chosen")"
 	fi
+	skip_discarded_backups
 	repository=$prefix/$(jq -r .path <<<"$chosen")
 	backup_name=$(jq -r .name <<<"$chosen")
 	# shellcheck disable=SC2034 # quantadb-verify-backup reads it
