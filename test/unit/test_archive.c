@@ -133,7 +133,7 @@ archive_remembers_more_than_the_grants(void)
 	file.history_end = 2 * SEG + SEG / 2;
 	CHECK(qdb_judge_archive(&s, &view, &file) == QDB_ARCHIVE_NEVER);
 	file.kind = QDB_ARCHIVE_PARTIAL;
-	CHECK(qdb_judge_archive(&s, &view, &file) == QDB_ARCHIVE_NOW);
+	CHECK(qdb_judge_archive(&s, &view, &file) == QDB_ARCHIVE_NEVER);
 	CHECK(qdb_archive_file_parse("000000040000000000000001", SEG, &file));
 	file.history_end = 2 * SEG + SEG / 2;
 	CHECK(qdb_judge_archive(&s, &view, &file) == QDB_ARCHIVE_NOW);
@@ -181,6 +181,19 @@ abandoned_timeline_keeps_its_partial_segment(void)
 	CHECK(judge(&view, "000000030000000000000002.partial") == QDB_ARCHIVE_NEVER);
 }
 
+/* The holder of timeline 4 comes back with the file of its promotion, and that of 6 has archived its own. */
+static void
+only_the_last_promotion_has_a_partial_segment(void)
+{
+	QdbArchiveView view = set_up();
+
+	s.grants[1].fork++;
+	s.grants[s.ngrants++] = (QdbGrant) {.epoch = 6,.timeline = 7,.parent_timeline = 6,.fork = 5 * SEG + 8};
+	s.epoch = view.open_epoch = view.quorum_epoch = 6;
+	CHECK(judge(&view, "000000030000000000000002.partial") == QDB_ARCHIVE_NEVER);
+	CHECK(judge(&view, "000000060000000000000005.partial") == QDB_ARCHIVE_NOW);
+}
+
 static void
 archive_parses_file_names(void)
 {
@@ -204,6 +217,7 @@ static const Test tests[] = {
 	TEST(archive_fills_gaps_only),
 	TEST(archived_position_ends_where_the_histories_part),
 	TEST(abandoned_timeline_keeps_its_partial_segment),
+	TEST(only_the_last_promotion_has_a_partial_segment),
 	TEST(archive_parses_file_names),
 };
 

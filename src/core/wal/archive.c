@@ -143,8 +143,12 @@ qdb_judge_archive(const QdbState *state, const QdbArchiveView *view, const QdbAr
 				return QDB_ARCHIVE_WAIT;
 			return QDB_ARCHIVE_NOW;
 		case QDB_ARCHIVE_PARTIAL:
-			/* Recovery does not read it, and a clash would stop all archiving. */
-			if (has_rival(state, grant, file))
+
+			/*
+			 * Recovery does not read it, and a clash would stop all archiving.  One that an earlier promotion of
+			 * this node has left behind may have been archived by another primary, with other bytes.
+			 */
+			if (file->timeline != grant->parent_timeline || has_rival(state, grant, file))
 				return QDB_ARCHIVE_NEVER;
 			return file->begin < limit && limit < file->end ? QDB_ARCHIVE_NOW : QDB_ARCHIVE_NEVER;
 		case QDB_ARCHIVE_HISTORY:
