@@ -15,6 +15,9 @@
 
 #define ARCHIVED_PATH	QDB_DIR "/archived"
 
+/* What this process has last read from the file, or written to it. */
+static XLogRecPtr stored_lsn = InvalidXLogRecPtr;
+
 void
 qdb_note_archived(XLogRecPtr lsn, TimeLineID timeline)
 {
@@ -59,7 +62,10 @@ qdb_load_archived(void)
 	if (qdb_scan_file(ARCHIVED_PATH, true, "format=1\ncluster=%36s\nlsn=%lu\ntimeline=%u\n",
 					  cluster_id, &lsn, &timeline) == 3 &&
 		strcmp(cluster_id, qdb_shared->identity.cluster_id) == 0)
+	{
 		qdb_note_archived(lsn, timeline);
+		stored_lsn = lsn;
+	}
 }
 
 void
@@ -74,4 +80,14 @@ qdb_store_archived(void)
 			 qdb_shared->identity.cluster_id, lsn, timeline);
 	qdb_append_checksum(text, sizeof(text));
 	(void) qdb_write_file(ARCHIVED_PATH, text, strlen(text));
+	stored_lsn = lsn;
+}
+
+void
+qdb_discard_archived_before(XLogRecPtr lsn)
+{
+	if (stored_lsn == InvalidXLogRecPtr || stored_lsn >= lsn)
+		return;
+	qdb_discard_file(ARCHIVED_PATH);
+	stored_lsn = InvalidXLogRecPtr;
 }

@@ -26,4 +26,7 @@ extern XLogRecPtr qdb_archived_lsn(const QdbState *state);
 extern void qdb_load_archived(void);
 extern void qdb_store_archived(void);
 
+/* Removes the file if this process has loaded or stored an earlier position. */
+extern void qdb_discard_archived_before(XLogRecPtr lsn);
+
 #endif							/* QDB_BASE_ARCHIVED_H */

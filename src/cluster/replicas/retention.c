@@ -122,16 +122,25 @@ archive_needs(void)
 
 /*
  * A standby that gives up unarchived WAL must still know of that if it becomes the primary after a restart.  Once is
- * enough, because an older position only overstates the gap.
+ * enough, because an older position only overstates the gap.  But a position that the archive has passed would look
+ * like a gap when that WAL is gone.
  */
 static void
 remember_backlog(XLogRecPtr archived, XLogRecPtr from)
 {
 	static bool stored = false;
-	bool		gives_up = archived != InvalidXLogRecPtr && archived < from && RecoveryInProgress();
+	bool		knows = archived != InvalidXLogRecPtr && RecoveryInProgress();
+	bool		gives_up;
 
+	/* A clone, or a node whose limit was lower, lacks more than it has to. */
+	SpinLockAcquire(&qdb_shared->mutex);
+	from = Max(from, qdb_shared->retention.kept_from);
+	SpinLockRelease(&qdb_shared->mutex);
+	gives_up = knows && archived < from;
 	if (gives_up && !stored)
 		qdb_store_archived();
+	else if (knows && !gives_up)
+		qdb_discard_archived_before(from);
 	stored = gives_up;
 }
 
