@@ -30,9 +30,9 @@
 #include "base/base.h"
 #include "base/datadir/datadir.h"
 #include "common/file_perm.h"
-#include "common/relpath.h"
 #include "base/datadir/floor.h"
 #include "base/feature.h"
+#include "failover/failover.h"
 #include "failover/stage.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
@@ -641,49 +641,6 @@ require_staged_files(const Plan *plan)
 	}
 }
 
-/* Does the plan change files below this directory, which it neither creates nor removes? */
-static bool
-expects_directory(const Plan *plan, const char *path)
-{
-	QdbReader	r = {.buf = plan->bytes + QDB_PLAN_HEADER_SIZE,.size = plan->header.length};
-	bool		expects = false;
-
-	for (uint32 n = 0; n < plan->header.nsteps; n++)
-	{
-		qdb_step_decode(&r, &step);
-		if (r.failed || strcmp(step.path, path) == 0)
-			return false;
-		expects |= path_is_prefix_of_path(path, step.path);
-	}
-	return expects;
-}
-
-/* The steps would create their files below the mount point, and the real ones would never be rewound. */
-static bool
-require_tablespaces(const Plan *plan)
-{
-	DIR		   *dir = opendir("pg_tblspc");
-	struct dirent *entry;
-	bool		ok = true;
-
-	/* Only a clone moves this directory, and its steps name no file below it. */
-	if (dir == NULL)
-		return errno == ENOENT || complain("open directory", "pg_tblspc");
-	while ((entry = next_entry(dir, "pg_tblspc", &ok)) != NULL)
-	{
-		char		path[MAXPGPATH];
-
-		snprintf(path, sizeof(path), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-		if (qdb_file_presence(path) == QDB_ABSENT && expects_directory(plan, path))
-			ereport(FATAL,
-					(errcode(ERRCODE_UNDEFINED_FILE),
-					 errmsg("[failover] could not complete a rewind: directory \"%s\" does not exist", path),
-					 errhint("Mount the file system of the tablespace, and start the server again. If its files are lost for good, replace this node.")));
-	}
-	closedir(dir);
-	return ok;
-}
-
 /* Maps and checks the journal; NULL in plan->bytes: not valid, logged. */
 static void
 open_plan(Plan *plan)
@@ -786,9 +743,9 @@ qdb_apply_pending(void)
 	}
 	if (is_copy)
 		require_staged_files(&plan);
-	ok = ok && require_tablespaces(&plan);
 	if (ok)
 	{
+		qdb_require_plan_tablespaces(&plan.header, plan.bytes + QDB_PLAN_HEADER_SIZE);
 		ereport(LOG, (errmsg("[failover] applying %u steps of a staged rewind or clone", plan.header.nsteps)));
 		qdb_call_features(before_resync);
 		ok = qdb_reset_floor() && apply(&plan);

@@ -3,6 +3,7 @@
 #define QDB_FAILOVER_H
 
 #include "base/base.h"
+#include "core/wal/plan.h"
 
 /*
  * In _PG_init of the postmaster: reads the identity, owns settings, and for a
@@ -142,6 +143,12 @@ extern void qdb_install_tablespaces(void);
  * a repair would fill the directory below the mount point, and a later mount would bring back outdated pages.
  */
 extern void qdb_require_tablespaces(void);
+
+/*
+ * The same before a plan is applied, for the tablespaces that it changes.  Its steps would create their files below
+ * the mount point, and the real ones would never be rewound.
+ */
+extern void qdb_require_plan_tablespaces(const QdbPlanHeader *header, const uint8 *steps);
 
 /*
  * Chooses and makes the folder (MAXPGPATH bytes) of a tablespace that is new here; logs where it

@@ -211,6 +211,47 @@ qdb_require_tablespaces(void)
 	FreeDir(dir);
 }
 
+/* Does the plan change files below this directory, which it neither creates nor removes? */
+static bool
+plan_expects_directory(const QdbPlanHeader *header, const uint8 *steps, const char *path)
+{
+	QdbReader	r = {.buf = steps,.size = header->length};
+	QdbStep		step;
+	bool		expects = false;
+
+	for (uint32 n = 0; n < header->nsteps; n++)
+	{
+		qdb_step_decode(&r, &step);
+		if (r.failed || strcmp(step.path, path) == 0)
+			return false;
+		expects |= path_is_prefix_of_path(path, step.path);
+	}
+	return expects;
+}
+
+void
+qdb_require_plan_tablespaces(const QdbPlanHeader *header, const uint8 *steps)
+{
+	DIR		   *dir = opendir("pg_tblspc");
+	const struct dirent *entry;
+
+	/* Only a clone moves this directory, and its steps name no file below it. */
+	if (dir == NULL && errno == ENOENT)
+		return;
+	while ((entry = ReadDirExtended(dir, "pg_tblspc", FATAL)) != NULL)
+	{
+		char		path[MAXPGPATH];
+
+		snprintf(path, sizeof(path), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
+		if (qdb_file_presence(path) == QDB_ABSENT && plan_expects_directory(header, steps, path))
+			ereport(FATAL,
+					(errcode(ERRCODE_UNDEFINED_FILE),
+					 errmsg("[failover] could not complete a rewind: directory \"%s\" does not exist", path),
+					 errhint("Mount the file system of the tablespace, and start the server again. If its files are lost for good, replace this node.")));
+	}
+	closedir(dir);
+}
+
 void
 qdb_install_tablespaces(void)
 {
