@@ -292,7 +292,7 @@ note_end_of_holder(QdbPeer *peer, XLogRecPtr end)
 	peer->seat_epoch = last->epoch;
 }
 
-/* A primary is also fenced while it hands over, but then it asks nobody to follow. */
+/* A primary is also fenced during a switchover, but then it requests neither a lease nor followers. */
 static void
 note_fence(QdbPeer *peer, const QdbHeartbeat *beat)
 {

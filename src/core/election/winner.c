@@ -19,8 +19,8 @@
 #define WAIT_FOR_SLEEPER_MS		5000
 
 /*
- * It had the seat before this epoch, and did not open.  A restart excuses that only once, because a winner that is
- * promoted and then reaches no quorum always restarts.
+ * The member won the previous election, but never accepted writes.  A restart excuses that only once, because a winner
+ * that is promoted and then reaches no quorum always restarts.
  */
 static bool
 failed_to_open(const Scene *scene, const QdbReport *report)
