@@ -323,6 +323,7 @@ BEGIN
 				HINT = 'Call quantadb_unshare() in all regions first.';
 		ELSIF o.object_type = 'table column' THEN
 			losing := losing || CASE WHEN o.columns ? o.name THEN o.id END;
+			PERFORM quantadb_mm.warn_of_late_values(o.id, o.name) WHERE o.columns ? o.name;
 			UPDATE quantadb_mm.tables
 			SET columns = columns - o.name, added = added - o.name,
 				dropped = dropped || jsonb_build_object(o.name, NULL)

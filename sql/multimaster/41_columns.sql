@@ -43,6 +43,23 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.new_column_hint IS 'how to replace a column without losing the writes of other regions';
 
+-- Replicated DDL stops the peers' writes instead; see 49_stops.sql.
+CREATE FUNCTION quantadb_mm.warn_of_late_values(table_id int, column_name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE id = $1);
+	peer text := (SELECT min(p.peer) FROM quantadb_mm.pairs p WHERE p.table_id = $1 AND facts <> '{}');
+BEGIN
+	IF peer IS NOT NULL AND t.added - column_name <> '{}' AND NOT quantadb_mm.is_replicated(t.relation) THEN
+		RAISE WARNING 'dropping column "%" of table %, which region "%" shares', column_name, t.relation, peer
+			USING DETAIL = 'Values that arrive later are discarded, and a copy of the column that was made here lacks them.',
+				HINT = 'If another column replaces it, copy the values in each region that still has it.';
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.warn_of_late_values IS
+	'warn if an added column can be an incomplete copy of the one that is being dropped';
+
 -- PostgreSQL evaluates a default such as now() once, and keeps the value for the existing rows in pg_attribute.
 -- A replicated command brings the value of its origin, which can replace ours while nothing has been derived from it.
 CREATE FUNCTION quantadb_mm.takes_origin_time(relation oid, attnum int2) RETURNS bool

@@ -171,9 +171,9 @@ $p->sql('us', 'ALTER TABLE t ADD w int DEFAULT 2');
 $p->heal;
 $p->sql_becomes('eu', 'SELECT why_not FROM quantadb_peers', qr/^column "w" of shared table public.t was added with another default/,
 	'the different default is reported later');
+like(($p->sql_try('eu', 'ALTER TABLE t DROP v; INSERT INTO t VALUES (3)'))[2],
+	qr/WARNING.*dropping column "v".*region "us" shares/, 'so does dropping a column that a newer one may replace');
 $p->sql_all('ALTER TABLE t DROP w');
-
-$p->sql('eu', 'ALTER TABLE t DROP v; INSERT INTO t VALUES (3)');
 $p->sql('us', "INSERT INTO t VALUES (4, 'us')");
 $p->sql_becomes('eu', 'SELECT count(*) FROM t WHERE k = 4', 1, 'a column that was dropped here is ignored');
 $p->sql('us', 'ALTER TABLE t DROP v');
