@@ -117,6 +117,8 @@ sub start_clients
 	$self->start_client($_, $pooled, linger => 0.2) for qw(bank lists sequence);
 	$self->start_client(register => $pooled, @strict);
 	$self->start_client(idler => $pooled, pause => 1 + $_) for 1 .. 8;
+	# The metrics omit sessions that a router has kept through a restart of its server.
+	$self->start_client(idler => $pooled, pause => 4, lifetime => 10);
 	$self->start_client(event => $self->{site}->peer->conninfo_as(app => sql => 1));
 	$self->start_client(audit => "$routed options=-cquantadb.route=replica", node => 'a replica', lifetime => 60);
 	for my $i ($shop->data_nodes)
