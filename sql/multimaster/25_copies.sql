@@ -200,11 +200,13 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.end_exchange IS 'stop waiting for a peer''s copy of a table';
 
+-- Missed DDL can come from any peer.
 CREATE FUNCTION quantadb_mm.forget_pair(t quantadb_mm.tables, peer text) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	UPDATE quantadb_mm.pairs p SET facts = '{}', position = NULL, found = 0, differing = 0, failure = NULL
 	WHERE table_id = t.id AND p.peer = $2;
-	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits) WHERE value = $2)
+	UPDATE quantadb_mm.tables SET awaits = awaits - ARRAY(SELECT key FROM jsonb_each_text(awaits)
+		WHERE CASE WHEN key LIKE 'schema %' THEN NOT EXISTS (SELECT FROM quantadb_mm.peers) ELSE value = $2 END)
 	WHERE id = t.id AND awaits <> '{}';
 	SELECT quantadb_mm.end_exchange(t, peer);
 $$;

@@ -325,6 +325,7 @@ BEGIN
 	SET region = quantadb_mm.region_name(), term = quantadb_mm.first_term(era, gen_random_uuid()::text),
 		place = quantadb_mm.place(), copy_due = false, doubtful = false, copied = NULL, failure = NULL
 	WHERE o.name = $1;
+	PERFORM quantadb_mm.stop_awaiting($1) WHERE t.id IS NULL;
 	PERFORM quantadb_mm.send_term(name, 'announced');
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.continue_sequences(t) WHERE t.id IS NOT NULL;

@@ -599,6 +599,11 @@ BEGIN
 		OPEN messages NO SCROLL FOR
 			SELECT ahead[1], '', 'l'::"char", s.key, 'home', NULL::bytea, entry || '{"fetched": true}', 0::bigint;
 		PERFORM quantadb_mm.apply_all(messages);
+
+		-- A change of its kind makes a table writable, but a later entry can replace that table.
+		UPDATE quantadb_mm.tables SET awaits = awaits || jsonb_build_object(s.key, ahead[1])
+		WHERE name = entry ->> 'table';
+		PERFORM quantadb_mm.reload() WHERE entry ? 'table';
 	ELSIF ahead <> '{}' THEN
 		PERFORM quantadb_mm.postpone(s.key,
 			format('no peer has DDL command %s; set this region up again', s.position + 1), '10 s');

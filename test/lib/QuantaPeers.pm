@@ -14,6 +14,7 @@ package QuantaPeers;
 
 use strict;
 use warnings;
+use File::Path qw(remove_tree);
 use IPC::Run;
 use List::Util qw(sum);
 use QuantaCluster;
@@ -232,6 +233,39 @@ sub converge
 	my ($self, $seconds) = @_;
 	$seconds ||= 120;
 	$self->sql($self->{regions}[0], "SELECT quantadb_wait_for_peers(timeout => '$seconds s')", timeout => $seconds + 60);
+	return;
+}
+
+sub resync
+{
+	my ($self, $region, $peer) = @_;
+	return $self->sql($region, "SELECT quantadb_resync_peer('$peer')", timeout => 300);
+}
+
+# ---- backups of a region that has one member ----
+
+sub back_up
+{
+	my ($self, $region) = @_;
+	my $c = $self->cluster($region);
+	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo(1), '-D', "$c->{dir}/backup",
+		'-c', 'fast', '--no-sync');
+	return;
+}
+
+sub restore
+{
+	my ($self, $region) = @_;
+	my $c = $self->cluster($region);
+	my $data = $c->node(1)->{data};
+	$c->stop(1);
+	remove_tree($data);
+	rename("$c->{dir}/backup", $data) or die "could not move the backup: $!";
+	QuantaCluster::append_file("$data/recovery.signal", '');
+	QuantaCluster::append_file("$data/postgresql.conf", "restore_command = 'false'\n");
+	$c->start(1);
+	$c->wait_for(sub { ($c->sql_try(1, 'SELECT pg_is_in_recovery()'))[1] eq 'f' }, 60, 'the recovery has ended');
+	init_cluster($c, $region);
 	return;
 }
 

@@ -2,8 +2,6 @@
 use strict;
 use warnings;
 use DBI;
-use File::Path qw(remove_tree);
-use QuantaCluster;
 use QuantaPeers;
 use Test::More;
 
@@ -14,32 +12,6 @@ my $copy = 'LOCK app.notes; CREATE TABLE app.next (id int PRIMARY KEY); INSERT I
 my $rename = 'ALTER TABLE app.next RENAME TO notes';
 
 sub error_of { my ($region, $query) = @_; return ($p->sql_try($region, $query))[2] }
-sub resync { my ($region, $peer) = @_; return $p->sql($region, "SELECT quantadb_resync_peer('$peer')", timeout => 300) }
-
-sub back_up
-{
-	my ($region) = @_;
-	my $c = $p->cluster($region);
-	QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_basebackup", '-d', $c->conninfo(1), '-D', "$c->{dir}/backup",
-		'-c', 'fast', '--no-sync');
-	return;
-}
-
-sub restore
-{
-	my ($region) = @_;
-	my $c = $p->cluster($region);
-	my $data = $c->node(1)->{data};
-	$c->stop(1);
-	remove_tree($data);
-	rename("$c->{dir}/backup", $data) or die "could not move the backup: $!";
-	QuantaCluster::append_file("$data/recovery.signal", '');
-	QuantaCluster::append_file("$data/postgresql.conf", "restore_command = 'false'\n");
-	$c->start(1);
-	$c->wait_for(sub { ($c->sql_try(1, 'SELECT pg_is_in_recovery()'))[1] eq 'f' }, 60, 'the recovery has ended');
-	QuantaPeers::init_cluster($c, $region);
-	return;
-}
 
 $p->sql_all(<<'SQL');
 CREATE SCHEMA app;
@@ -62,7 +34,7 @@ $eu->do('COMMIT');
 $eu->disconnect;
 $p->sql('eu', "SELECT quantadb_mm.drop_slots('us')");
 $p->heal;
-resync('us', 'eu');
+$p->resync('us', 'eu');
 $p->sql_becomes('us', 'SELECT count(*) FROM quantadb_mm.fences WHERE NOT released', '0', 'the stop has ended');
 $p->refused('us', 'INSERT INTO app.notes VALUES (-1)', qr/40001/, 'but the old table accepts no write');
 $p->sql('us', 'CREATE ROLE clerk');
@@ -73,7 +45,7 @@ $p->all_are($notes, '1 2', 'the new one does');
 
 # ---- a region is restored from a backup that predates the migration ----
 
-back_up('us');
+$p->back_up('us');
 $p->sql_all('CREATE ROLE auditor');
 $p->sql('eu', "BEGIN; GRANT USAGE ON SCHEMA app TO auditor; $copy; DROP TABLE app.notes; $rename; COMMIT");
 $p->sql('eu', 'CREATE TABLE app.lines (region text DEFAULT quantadb_local_region(), cart int,
@@ -81,10 +53,10 @@ $p->sql('eu', 'CREATE TABLE app.lines (region text DEFAULT quantadb_local_region
 $p->converge;
 $p->sql('us', 'INSERT INTO app.notes VALUES (3)');
 $p->converge;
-restore('us');
+$p->restore('us');
 for my $attempt (qw(first second))
 {
-	resync('us', 'eu');
+	$p->resync('us', 'eu');
 	$p->refused('us', 'INSERT INTO app.notes VALUES (-2)', qr/55000: .* caught up with peer "eu"/,
 		"the old table accepts no write after the $attempt resynchronization");
 }
@@ -96,14 +68,35 @@ is(error_of('us', 'INSERT INTO app.carts (id) VALUES (1)'), '', 'a table does no
 $p->converge;
 $p->all_are($notes, '1 2 3 4', 'every note is there');
 
-# ---- so is the home of the schema ----
+# ---- the missed commands create the table that they replace ----
 
-back_up('eu');
+$p->back_up('us');
+$p->sql_all('CREATE ROLE editor');
+$p->sql('eu', 'CREATE TABLE app.drafts (id int PRIMARY KEY)');
+$p->converge;
+$p->sql('eu', 'BEGIN; GRANT USAGE ON SCHEMA app TO editor; LOCK app.drafts;
+	CREATE TABLE app.redone (id int PRIMARY KEY); INSERT INTO app.redone SELECT * FROM app.drafts;
+	ALTER TABLE app.drafts RENAME TO old_drafts; ALTER TABLE app.redone RENAME TO drafts; COMMIT');
+$p->converge;
+$p->restore('us');
+$p->resync('us', 'eu');
+$p->sql_becomes('us', 'SELECT why_not FROM quantadb_peers', qr/role "editor" does not exist/, 'the swap is held');
+$p->sql_becomes('us', 'SELECT count(*) FROM quantadb_mm.exchanges', '0', 'and the copies have arrived');
+$p->refused('us', 'INSERT INTO app.drafts VALUES (-1)', qr/55000/, 'a table that was fetched accepts no write either');
+$p->sql('us', 'CREATE ROLE editor');
+$p->converge;
+$p->sql('us', 'INSERT INTO app.drafts VALUES (1)');
+$p->converge;
+$p->all_are('SELECT id FROM app.drafts', '1', 'until it has been replaced');
+
+# ---- the home of the schema is restored ----
+
+$p->back_up('eu');
 $p->sql('eu', 'CREATE TABLE app.posts (id serial PRIMARY KEY)');
 $p->sql('eu', 'INSERT INTO app.posts DEFAULT VALUES');
 $p->converge;
-restore('eu');
-resync('eu', 'us');
+$p->restore('eu');
+$p->resync('eu', 'us');
 $p->converge;
 is(error_of('eu', 'INSERT INTO app.posts DEFAULT VALUES'), '', 'a new sequence continues beyond the forgotten keys');
 $p->converge;
