@@ -22,7 +22,8 @@ $c->sql(3, 'SELECT count(pg_get_viewdef(oid)) FROM pg_class');
 my $postmaster = $c->postmaster(3);
 truncate($table, 8192) or die $!;
 $c->sql(1, 'DELETE FROM t WHERE id = 5000');
-is_cloned($c, 3, qr/invalid pages/, 'a truncated table');
+# Newer servers do not replace a missing block with zeros during recovery.
+is_cloned($c, 3, qr/invalid pages|read only 0 of 8192 bytes/, 'a truncated table');
 is($c->postmaster(3), $postmaster, 'the postmaster has kept running');
 
 checkpoint_all($c);
