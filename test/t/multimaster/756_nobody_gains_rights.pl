@@ -123,9 +123,10 @@ $p->sql_becomes('us', q{SELECT held_error ~ 'has the attribute "superuser" here'
 	'a command does not run as a namesake that is a superuser');
 $p->sql('us', 'ALTER ROLE analyst NOSUPERUSER');
 
-my @settings = ('standard_conforming_strings = off', 'quote_all_identifiers = on', 'transform_null_equals = on',
+my @settings = ('quote_all_identifiers = on', 'transform_null_equals = on',
 	'array_nulls = off', q{DateStyle = 'SQL, DMY'}, 'extra_float_digits = -10', 'bytea_output = escape',
 	'row_security = off', 'plpgsql.extra_errors = "all"');
+push @settings, 'standard_conforming_strings = off' if QuantaCluster::server_version() < 19;
 like(run_as('app', (map { "SET $_" } @settings),
 		q{CREATE TABLE app.odd (id serial PRIMARY KEY, r regclass, f float8, d date, b bytea)},
 		q{INSERT INTO app.odd (r, f, d, b) VALUES ('app.odd', 0.1234567890123, '03/02/2020', 'a')},
