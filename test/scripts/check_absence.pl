@@ -17,7 +17,8 @@ for my $path (grep { !m{^src/base/datadir/} } glob('src/*.c src/*/*.c src/*/*/*.
 	{
 		$function = "$name:$1" if $lines[$i] =~ /^(\w+)\(/;
 		next unless $lines[$i] =~ /\b(l?stat|access|readlink|readdir|ReadDirExtended)\([^)]/;
-		next if $harmless{$function} || "@lines[$i .. $i + 4]" =~ /errno|%m|\b(complain|report_error|require|\w*_fail\w*)\(/;
+		next if $harmless{$function};
+		next if "@lines[$i .. $i + 4]" =~ /errno|%m|, FATAL\)|\b(complain|report_error|require|\w*_fail\w*)\(/;
 		push @found, "$path:" . ($i + 1) . " ($function)";
 	}
 }
