@@ -37,8 +37,9 @@ if [ -n "$commit" ]; then
 	options+=' -w'
 else
 	find "$tree" \( -name '*.c' -o -name '*.sql' ! -path "$tree/build/*" \) -printf '%P\n' | while read -r file; do [ -e "$file" ] || rm "$tree/$file"; done
-	git ls-files -co --exclude-standard Makefile quantadb.control docs/runbook.md scripts sql src 2>/dev/null |
-		{ grep . || find Makefile quantadb.control docs/runbook.md scripts sql src -type f ! -name '*.[od]'; } |
+	sources=(Makefile quantadb.control docs/runbook.md packaging scripts sql src)
+	git ls-files -co --exclude-standard "${sources[@]}" 2>/dev/null |
+		{ grep . || find "${sources[@]}" -type f ! -name '*.[od]'; } |
 		sort | xargs cp -pu --parents -t "$tree"
 fi
 [ -z "${ALSO_BUILD:-}" ] || cp -p test/targets.mk "$tree/test/"
