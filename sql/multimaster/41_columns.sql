@@ -52,7 +52,7 @@ DECLARE
 BEGIN
 	IF peer IS NOT NULL AND t.added - column_name <> '{}' AND NOT quantadb_mm.is_replicated(t.relation) THEN
 		RAISE WARNING 'dropping column "%" of table %, which region "%" shares', column_name, t.relation, peer
-			USING DETAIL = 'Values that arrive later are discarded, and a copy of the column that was made here lacks them.',
+			USING DETAIL = 'Values that arrive later are discarded, so a copy that was made here lacks them.',
 				HINT = 'If another column replaces it, copy the values in each region that still has it.';
 	END IF;
 END
