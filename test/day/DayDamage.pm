@@ -89,11 +89,12 @@ sub damage_page
 	my $way = $random->pick(qw(bit garbage zeros));
 	my $path = $shop->sql($p, q{SELECT pg_relation_filepath('constant')});
 
-	# After a restore, replay may have left the pages dirty, and a write would undo the damage.
+	# A write of the page, or the replay of its image, would undo the damage.  After a restore, replay may have left
+	# the pages dirty.  The first read on a new primary can set hint bits, which logs images.
+	$self->read_constant($_) for $p, $i;
 	$shop->sql($p, 'CHECKPOINT');
 	$shop->wait_replayed($i, $p) if $i != $p;
 	$shop->sql($i, 'CHECKPOINT');
-	$self->read_constant($i);
 	$shop->kill_all($i) if $state eq 'killed';
 	$self->describe($i, "$way in a page, while the " . ($i == $p ? 'primary' : 'standby') . " is $state");
 	my $damage = DiskDamage::inflict($shop, $i, "table:$way", { table => [$path] }, $random) or die "n$i lacks $path";
