@@ -472,7 +472,30 @@ fetch() {	# repository, file name, destination
 	[[ $2 != *.history ]] || cp "$3" "$work/$2"
 	[ ! -s "$work/$2.sha1" ] || grep -qxF "$(sha1sum <"$3" | cut -c -40)" "$work/$2.sha1" ||
 		die "segment $2 is damaged in the archive"
+	[[ ! $2 =~ ^[0-9A-F]{24}$ || ! -e $work/${2:0:8}.history ]] || copy_for_ancestors "$2" "$3" ||
+		die "could not copy segment $2"
 	echo "$2" >>"$work/fetched"
+}
+
+# The server also opens a segment under the names of the timelines that end in it (postgres.md 145).
+copy_for_ancestors() {	# segment, file
+	local size timeline end name
+	size=$(stat -c %s "$2") || return
+	while read -r timeline end _; do
+		[[ $timeline == [0-9]* ]] || continue
+		printf -v name %08X%08X%08X "$timeline" "0x${end%/*}" $((0x${end#*/} / size))
+		[[ ${name:8} == "${1:8}" && ! -e pg_wal/$name ]] || continue
+		echo "$name" >>"$work/copies" && cp "$2" "pg_wal/$name" || return
+	done <"$work/${1:0:8}.history"
+}
+
+# These must not be taken for the WAL of their timelines.
+remove_copies() {
+	local name
+	while read -r name; do
+		rm -f "$directory/pg_wal/$name" "$directory/pg_wal/archive_status/$name".*
+	done <"$work/copies"
+	sync "$directory/pg_wal"
 }
 
 control_value() { LC_ALL=C pg_controldata "$directory" | sed -n "s/^$1: *//p"; }
@@ -646,7 +669,9 @@ recover() {
 		sync "$directory/quantadb/seeding" "$directory/quantadb" "$directory"
 	fi
 	: >"$work/fetched"
+	: >"$work/copies"
 	replay_and_stop -c "restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\""
+	remove_copies
 	if [ -z "$target" ] && ! grep -qxF "$last_wal" "$work/fetched"; then
 		die "the archive has a gap: recovery ended before segment $last_wal; $advice"
 	fi
