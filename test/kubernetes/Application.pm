@@ -166,7 +166,7 @@ sub pgvector
 	is(ask($db, $uri, "CREATE TABLE items AS SELECT n, ARRAY[n, 0, 1]::vector(3) AS v FROM generate_series(1, 100) n;
 		CREATE INDEX ON items USING hnsw (v vector_l2_ops); $nearest"), '42', 'the owner can build and search a vector index');
 	my ($standby) = $db->standbys;
-	$db->sql($db->primary, "SELECT quantadb_promote('$standby')");
+	$db->sql($standby, 'SELECT quantadb_promote()');
 	$db->settle;
 	is(ask($db, $uri, "INSERT INTO items VALUES (0, '[41.8, 0, 1]'); $nearest"), '0', 'and so on the next primary');
 	return;

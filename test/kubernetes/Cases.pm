@@ -297,7 +297,7 @@ sub change_voters
 		$db->settle;
 		eval { $db->upgrade(voters => 3) };
 		like($@, qr/lower voters first with replicas=5/, 'the chart refuses to delete pods that vote');
-		$db->sql($db->primary, q{SELECT quantadb_promote('db-4')});
+		$db->sql('db-4', 'SELECT quantadb_promote()');
 		$db->upgrade(voters => 3, replicas => 5);
 		$db->settle;
 		like($db->primary, qr/^db-[012]$/, 'the primary role has moved to a remaining voter');
