@@ -37,6 +37,7 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
+#include "base/router_pool.h"
 #include "base/status.h"
 #include "server/wait_event.h"
 
@@ -285,20 +286,50 @@ qdb_wait_for_lease(void)
 	return qdb_lease_alive();
 }
 
-/* After the snapshot, on a node that is not a standby. */
+/* Writes also come here, so only a session that has asked for strict reads gives up the speed of async. */
+static bool
+confirm_primary(QdbGate gate)
+{
+	return gate == QDB_GATE_OPEN && (qdb_read_consistency != QDB_READ_STRICT || wait_for_own_quorum()) &&
+		qdb_wait_for_lease();
+}
+
+/* Waits for the lease or for a lasting fence.  The router moves a session that a fenced primary refuses. */
+static bool
+confirm_primary_or_fence(QdbGate gate)
+{
+	int64		deadline;
+
+	if (confirm_primary(gate))
+		return true;
+	deadline = qdb_read_deadline();
+	do
+	{
+		qdb_wait_out_recent_fence();
+		gate = qdb_check_gate();
+		if (confirm_primary(gate))
+			return true;
+	} while (gate == QDB_GATE_OPEN && qdb_now_us() < deadline);
+	return false;
+}
+
+/* After the snapshot.  The route auto has no eventual reads, on the primary either. */
 static void
 check_strict(QdbGate gate)
 {
-	if (gate == QDB_GATE_INERT || gate == QDB_GATE_STANDBY ||
-		qdb_read_consistency != QDB_READ_STRICT)
+	bool		is_auto = qdb_route == QDB_ROUTE_AUTO && qdb_read_consistency != QDB_READ_SESSION &&
+		!qdb_in_router_work;
+
+	if (gate == QDB_GATE_INERT || gate == QDB_GATE_STANDBY || (!is_auto && qdb_read_consistency != QDB_READ_STRICT))
 		return;
-	if (gate == QDB_GATE_OPEN && wait_for_own_quorum() && qdb_wait_for_lease())
+	if (is_auto ? confirm_primary_or_fence(gate) : confirm_primary(gate))
 		return;
 	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot perform a strict read: this node could not confirm that it is still the primary"),
-			 errdetail("The session has quantadb.read_consistency = 'strict'."),
-			 errhint("Try again when a majority of voters is reachable, or set quantadb.read_consistency = 'eventual'.")));
+			 errdetail("The session has %s.", is_auto ? "quantadb.route = 'auto'" : "quantadb.read_consistency = 'strict'"),
+			 errhint("Try again when a majority of voters is reachable, or set quantadb.read_consistency = '%s'.",
+					 is_auto ? "session" : "eventual")));
 }
 
 /*

@@ -226,6 +226,14 @@ end_request(char status)
 	return true;
 }
 
+/* With the route auto, a deposed primary refuses to read, or has already failed on a catalog that is out of date. */
+static bool
+may_be_outdated(const char *sqlstate)
+{
+	return qdb_route == QDB_ROUTE_AUTO && qdb_route_hello->epoch != 0 &&
+		(strcmp(sqlstate, "55000") == 0 || strcmp(sqlstate, "3F000") == 0 || strncmp(sqlstate, "42", 2) == 0);
+}
+
 /* Was the error caused by this node's role or state, rather than by the statement or an administrator? */
 static bool
 is_about_this_node(QdbBytes error)
@@ -241,7 +249,8 @@ is_about_this_node(QdbBytes error)
 	if (MyProc != NULL && (strcmp(sqlstate, "08007") == 0 || strcmp(sqlstate, "XX000") == 0) &&
 		qdb_ask_distributed(was_in_database) && !PostmasterIsAliveInternal())
 		return true;
-	if (MyProc == NULL || (strcmp(sqlstate, "25006") != 0 && strncmp(sqlstate, "57P", 3) != 0 && !lags))
+	if (MyProc == NULL ||
+		(strcmp(sqlstate, "25006") != 0 && strncmp(sqlstate, "57P", 3) != 0 && !lags && !may_be_outdated(sqlstate)))
 		return false;
 
 	/* An open transaction is not moved, or it would take its locks again. */

@@ -1,0 +1,37 @@
+# With the route auto, a read on the primary is strict by default.  If that is cut off, the read waits for the next one.
+use strict;
+use warnings;
+use QuantaNet;
+use QuantaAuto;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $net = QuantaNet->new(3);
+my $c = QuantaCluster->new_cluster(net => $net,
+	conf => "quantadb.router_timeout = 10min\nquantadb.read_timeout = 10min");
+$c->await_routers(1);
+$c->sql(1, $_) for 'CREATE TABLE t AS SELECT 1 AS x', q{SELECT quantadb_set('failover_timeout', '4s')};
+my ($early, $late, $migrated) = map { QuantaAuto->new($c, 1) } 1 .. 3;
+my ($strict, $session) = map { QuantaAuto->new($c, 1, "read_consistency=$_") } qw(strict session);
+
+# The router does not offer EXECUTE to a replica.
+$_->sql('PREPARE r AS TABLE t') for $early, $late, $strict, $session;
+my $read = query('EXECUTE r');
+sub answer_with { my ($x) = @_; return "T D:$x C:SELECT 1 Z:I" }
+
+# Nothing has asked for a lease yet, so the primary cannot confirm this read before it is fenced either.
+$net->isolate(1);
+$early->put($read);
+my $change = 'UPDATE t SET x = 2; CREATE TABLE IF NOT EXISTS added ()';
+$c->wait_for(sub { grep { ($c->sql_try($_, $change, timeout => 30))[0] == 0 } 2, 3 }, 90, 'the next primary commits');
+$c->wait_for(sub { $c->state_now(1) eq 'fenced' }, 30, 'the former primary is fenced');
+$_->put($read) for $late, $strict;
+$migrated->put(query('PREPARE a AS TABLE added'));
+is($session->put($read)->answer, answer_with(1), 'the level session accepts the former primary');
+$net->heal;
+is($early->answer, answer_with(2), 'a read that began before the fence runs on the next primary');
+is($late->answer, answer_with(2), 'so does one that began after it');
+is($strict->answer, answer_with(2), 'and one that asks for the level strict');
+is($migrated->answer, 'C:PREPARE Z:I', 'a new table is found');
+done_testing();
