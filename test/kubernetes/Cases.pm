@@ -375,6 +375,9 @@ sub lower_rendered_voters
 	$db->settle;
 	$db->sql($db->primary, 'CREATE TABLE written (client int, n int)');
 	$db->under_writes(sub {
+		$db->set(voters => 3);
+		$apply->();
+		$db->settle;
 		$db->set(voters => 1);
 		$apply->();
 		$db->set(replicas => 3);

@@ -23,7 +23,7 @@ clusterDomain: cluster.local
 voters: 3
 # The number of pods with data.  Those beyond the voters are read replicas, and 0 stops everything.
 # The default is the number of voters.  If the chart is rendered without a connection, as by Argo CD,
-# the default for one voter is 3, so that lowering "voters" leaves a majority of up to five.
+# the default for one voter is 3, so that lowering "voters" from 3 leaves a majority.
 replicas: null
 # quantadb.found: auto, copy or never.  With "never", voters that have all lost their volumes wait
 # instead of creating an empty cluster.

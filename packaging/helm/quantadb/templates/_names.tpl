@@ -35,7 +35,8 @@ eight.  A longer name ends in a hash, so that two releases do not collide.
 
 {{/*
 Without a connection, checks.yaml cannot know how many voters are installed.  The default then keeps three
-votes running, which are a majority of three or five.  Only a single voter needs more pods for that.
+votes running, which only a single voter needs more pods for.  That does not protect a step from five voters
+to one, because the remaining pods can lose their votes first.
 */}}
 {{- define "quantadb.replicas" -}}
 {{- if not (kindIs "invalid" .Values.replicas) -}}
