@@ -21,6 +21,7 @@ $backups->archive(1);
 $c->sql(1, $_) for q{BEGIN; CREATE TABLE t (); PREPARE TRANSACTION 'open'}, 'CHECKPOINT';
 my $time = $c->sql(1, 'SELECT now()');
 $c->sql(1, 'CREATE TABLE later ()');
+my $later = $c->sql(1, q{SELECT pg_relation_filepath('later')});
 write_wal($c, 1, 4_000_000);
 $c->kill_all(1);
 $c->start(1);
@@ -37,7 +38,7 @@ $c->stop(3);
 my ($late) = glob "$dir/store/shop/*/archive/db/*/" . substr($segment, 0, 16);
 rename($late, "$dir/store/late") or die "could not rename: $!";
 
-# The script sleeps until replay is in the middle of that segment, which takes ten seconds.
+# The script is suspended until replay has passed the checkpoint.  The rest of that segment takes ten seconds.
 mkdir "$dir/bin" or die "could not create a directory: $!";
 QuantaCluster::append_file("$dir/bin/pgbackrest", <<"END");
 #!/bin/sh
@@ -47,7 +48,7 @@ case "\$*" in
 	echo 20000 >$seed/slow_replay
 	seeder=\$(cat $dir/quantadb-backup-*/*/seeder)
 	kill -STOP \$seeder
-	(sleep 2; kill -CONT \$seeder) >/dev/null 2>&1 &
+	(while [ ! -e $seed/$later ] && kill -0 \$seeder; do sleep 0.1; done; kill -CONT \$seeder) >/dev/null 2>&1 &
 esac
 exec /usr/bin/pgbackrest "\$@"
 END

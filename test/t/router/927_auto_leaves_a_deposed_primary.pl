@@ -34,4 +34,23 @@ is($early->answer, answer_with(2), 'a read that began before the fence runs on t
 is($late->answer, answer_with(2), 'so does one that began after it');
 is($strict->answer, answer_with(2), 'and one that asks for the level strict');
 is($migrated->answer, 'C:PREPARE Z:I', 'a new table is found');
+
+# With asynchronous durability, only a session that has asked for the level strict waits for a quorum.
+my $primary = $c->await_primary;
+my $closes = q{SELECT count(*) FROM quantadb_journal WHERE event = 'membership_close'};
+$c->wait_replayed($_, $primary, 120) for $c->all_but($primary);
+my $before = $c->sql($primary, $closes);
+$c->sql($primary, q{SELECT quantadb_set('durability', 'async')});
+$c->wait_for(sub { $c->sql($primary, $closes) > $before }, 30, 'commits are asynchronous');
+my ($default, $asking) = map { QuantaAuto->new($c, $primary, @$_) } [], ['read_consistency=strict'];
+$_->sql('PREPARE r AS TABLE t') for $default, $asking;
+$asking->sql(q{SET quantadb.read_timeout = '500ms'});
+my @receivers = map { $c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver') } $c->all_but($primary);
+$c->signal('STOP', @receivers);
+$c->sql($primary, 'UPDATE t SET x = 3');
+is($default->put($read)->answer, answer_with(3), 'with async, the default level shows a commit that no quorum has');
+like($asking->put($read)->answer, qr/^E:55000 /, 'and the level strict does not');
+$c->signal('CONT', @receivers);
+$asking->sql('RESET quantadb.read_timeout');
+is($asking->put($read)->answer, answer_with(3), 'until a quorum has it');
 done_testing();
