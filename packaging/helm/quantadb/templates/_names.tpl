@@ -34,9 +34,9 @@ eight.  A longer name ends in a hash, so that two releases do not collide.
 {{- end }}
 
 {{/*
-Without a connection, checks.yaml cannot know how many voters are installed.  The default then keeps three
-votes running, which only a single voter needs more pods for.  That does not protect a step from five voters
-to one, because the remaining pods can lose their votes first.
+Without a connection, checks.yaml cannot know how many voters are installed.  One voter then gets three
+pods by default, so that a step from three voters to one deletes no pod.  A step from five to one is still
+unsafe, because the pods that remain can lose their votes before those that are deleted.
 */}}
 {{- define "quantadb.replicas" -}}
 {{- if not (kindIs "invalid" .Values.replicas) -}}
