@@ -303,6 +303,39 @@ qdb_opens_block(const char *text)
 	return qdb_begins_with(text, "begin") || qdb_begins_with(text, "start");
 }
 
+/* Skips a key word, and the white space after it.  Any other separator makes the caller give up. */
+static bool
+skip_word(const char **text, const char *letters)
+{
+	const char *end;
+
+	if (!qdb_begins_with(*text, letters))
+		return false;
+	end = *text + strlen(letters);
+	if (*end != '\0' && strchr("; \t\r\n\f\v'", *end) == NULL)
+		return false;
+	*text = end + strspn(end, " \t\r\n\f\v");
+	return true;
+}
+
+bool
+qdb_only_ends_block(const char *text)
+{
+	text = qdb_first_word(text);
+	if (skip_word(&text, "prepare"))
+	{
+		if (!skip_word(&text, "transaction") || *text != '\'')
+			return false;
+		text += 1 + strcspn(text + 1, "'\\");
+		return *text == '\'' && !qdb_has_statement(text + 1);
+	}
+	if (!skip_word(&text, "commit") && !skip_word(&text, "end") && !skip_word(&text, "rollback") &&
+		!skip_word(&text, "abort"))
+		return false;
+	(void) (skip_word(&text, "work") || skip_word(&text, "transaction"));
+	return !qdb_has_statement(text);
+}
+
 bool
 qdb_may_commit_remotely(const char *text, char status)
 {

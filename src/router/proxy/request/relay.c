@@ -61,16 +61,60 @@ answer_abandoned(QdbSession *session)
 	qdb_close_client_request(session);
 }
 
+/* Takes the next message that can prepare or execute something. */
+static bool
+take_step(QdbBytes *rest, QdbMessage *message)
+{
+	while (qdb_peek_message(*rest, message) && message->whole)
+	{
+		rest->data += message->size;
+		rest->length -= message->size;
+		if (message->type != QDB_MSG_SYNC && message->type != QDB_MSG_FLUSH && message->type != QDB_MSG_DESCRIBE)
+			return true;
+	}
+	return false;
+}
+
+/* Is the next step a Bind of the statement, or an Execute of the portal, that this message creates? */
+static bool
+take_use(QdbBytes *rest, QdbMessage *message, char type)
+{
+	const char *created = qdb_take_string(&message->body);
+	const char *used;
+	QdbBytes	body;
+
+	if (!take_step(rest, message) || message->type != type)
+		return false;
+	body = message->body;
+	used = qdb_take_string(&body);
+	if (type == QDB_MSG_BIND)
+		used = qdb_take_string(&body);
+	return created != NULL && used != NULL && strcmp(created, used) == 0;
+}
+
+/* Does the request execute a COMMIT or the like, and nothing else? */
+static bool
+only_ends_block(const QdbSession *session)
+{
+	QdbBytes	rest = qdb_buffer_bytes(&session->relay.text);
+	QdbMessage	message;
+	const char *text = take_step(&rest, &message) ? qdb_request_text(&session->statements, &message) : NULL;
+
+	return text != NULL && qdb_only_ends_block(text) && !session->request.too_long &&
+		(message.type != QDB_MSG_PARSE || take_use(&rest, &message, QDB_MSG_BIND)) &&
+		(message.type != QDB_MSG_BIND || take_use(&rest, &message, QDB_MSG_EXECUTE)) && !take_step(&rest, &message);
+}
+
 /*
  * Discards the rest of the request.  The router sends ReadyForQuery itself when the client completes
- * the request.
+ * the request.  A COMMIT ends its block even if it fails.  psycopg2 relies on that, and never rolls back after one.
  */
 void
 qdb_abandon_client_request(QdbSession *session)
 {
+	session->state.status = session->relay.in_block && !only_ends_block(session) ? 'E' : 'I';
 	qdb_drop_transcript(session);
 	qdb_settle_statements(&session->statements, false);
-	session->state.status = session->relay.in_block ? 'E' : 'I';
 	session->relay.doubt.link.id = 0;
 	session->relay.abandoned = true;
 	answer_abandoned(session);
