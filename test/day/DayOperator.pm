@@ -240,11 +240,28 @@ sub destroy_member
 	return $role;
 }
 
+# A new member runs with its own limits until it restarts.  As the primary, it would pause the others' replay.
+sub adopt_limits
+{
+	my ($self, $i) = @_;
+	my $shop = $self->{shop};
+	my $p = $self->{site}->settle;
+	my $value = $shop->sql($p, 'SHOW max_connections');
+	return if !grep({ $_ == $i } $shop->data_nodes) || $shop->sql($i, 'SHOW max_connections') == $value;
+	$shop->wait_for(sub { $shop->on_primary("SELECT count(*) FROM quantadb_pending WHERE node = 'n$i'") }, 60,
+		"n$i has a pending restart");
+	$self->tool([qw(restart --pending --timeout=240)]);
+	return $self->await_everywhere('SHOW max_connections', $value);
+}
+
 sub replace_member
 {
 	my ($self) = @_;
 	my $i = $self->{random}->pick($self->{shop}->all);
-	return ("replace n$i, whose disk is lost", sub { $self->{site}->join_blank($i, $self->destroy_member($i)) });
+	return ("replace n$i, whose disk is lost", sub {
+		$self->{site}->join_blank($i, $self->destroy_member($i));
+		$self->adopt_limits($i);
+	});
 }
 
 sub seed_member
@@ -260,6 +277,7 @@ sub seed_member
 		$shop->write_settings($i);
 		$shop->start($i);
 		$backups->join_standby($i, $p, token => $shop->sql($p, "SELECT quantadb_join_token('$role')"));
+		$self->adopt_limits($i);
 	});
 }
 
