@@ -137,18 +137,18 @@ comments_are_not_statements(void)
 }
 
 static void
-only_a_certain_end_of_a_block_counts(void)
+only_a_lone_commit_counts(void)
 {
-	static const char *const ends[] = {"COMMIT", "commit;", "/* a */ End Work ; -- b", "ROLLBACK TRANSACTION", "abort\n",
+	static const char *const ends[] = {"COMMIT", "commit;", "/* a */ End Work ; -- b", "COMMIT TRANSACTION\n",
 	"PREPARE TRANSACTION 'a;b';", "prepare transaction'a'"};
-	static const char *const others[] = {"", "COMMITTED", "COMMIT AND CHAIN", "ROLLBACK TO a", "ROLLBACK WORK TO a",
+	static const char *const others[] = {"", "COMMITTED", "COMMIT AND CHAIN", "COMMIT WORK AND CHAIN", "ROLLBACK",
 		"COMMIT PREPARED 'a'", "COMMIT; BEGIN", "COMMIT; work", "SELECT 1; COMMIT", "PREPARE transaction AS SELECT 1",
 	"PREPARE TRANSACTION 'a'; BEGIN", "PREPARE TRANSACTION 'a", "PREPARE TRANSACTION 'a\\'--'; BEGIN", "END'"};
 
 	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++)
-		CHECK(qdb_only_ends_block(ends[i]));
+		CHECK(qdb_only_commits(ends[i]));
 	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
-		CHECK(!qdb_only_ends_block(others[i]));
+		CHECK(!qdb_only_commits(others[i]));
 }
 
 static void
@@ -293,7 +293,7 @@ static const Test tests[] = {
 	TEST(two_signs_make_a_request_a_suspect),
 	TEST(success_needs_an_answer_to_every_request),
 	TEST(comments_are_not_statements),
-	TEST(only_a_certain_end_of_a_block_counts),
+	TEST(only_a_lone_commit_counts),
 	TEST(requests_have_the_limits_of_the_server),
 	TEST(notes_of_version_2_extend_those_of_version_1),
 	TEST(restore_without_replay_has_the_format_of_version_1),

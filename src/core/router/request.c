@@ -319,7 +319,7 @@ skip_word(const char **text, const char *letters)
 }
 
 bool
-qdb_only_ends_block(const char *text)
+qdb_only_commits(const char *text)
 {
 	text = qdb_first_word(text);
 	if (skip_word(&text, "prepare"))
@@ -329,8 +329,7 @@ qdb_only_ends_block(const char *text)
 		text += 1 + strcspn(text + 1, "'\\");
 		return *text == '\'' && !qdb_has_statement(text + 1);
 	}
-	if (!skip_word(&text, "commit") && !skip_word(&text, "end") && !skip_word(&text, "rollback") &&
-		!skip_word(&text, "abort"))
+	if (!skip_word(&text, "commit") && !skip_word(&text, "end"))
 		return false;
 	(void) (skip_word(&text, "work") || skip_word(&text, "transaction"));
 	return !qdb_has_statement(text);

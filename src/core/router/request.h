@@ -144,8 +144,8 @@ extern bool qdb_has_statement(const char *text);
 /* Is its first statement BEGIN or START TRANSACTION? */
 extern bool qdb_opens_block(const char *text);
 
-/* Is it certainly a single statement that ends a transaction block, and begins no other? */
-extern bool qdb_only_ends_block(const char *text);
+/* Is it certainly a single COMMIT or PREPARE TRANSACTION, without AND CHAIN? */
+extern bool qdb_only_commits(const char *text);
 
 /*
  * Does its first word show that it can make Citus commit on a worker?  status is the transaction status

@@ -83,14 +83,15 @@ $prepared->put(QuantaSession::parse('b', 'BEGIN'), QuantaSession::sync())->answe
 my ($execute, $sync) = (\&QuantaSession::execute, QuantaSession::sync());
 my @endings = (
 	[ 'a COMMIT', 'I', query('COMMIT') ],
-	[ 'a ROLLBACK in the extended protocol', 'I', QuantaSession::parse('', 'ROLLBACK'), $execute->(''), $sync ],
+	[ 'a COMMIT in the extended protocol', 'I', QuantaSession::parse('', 'COMMIT'), $execute->(''), $sync ],
 	[ 'a prepared COMMIT', 'I', $execute->('c'), $sync ],
+	[ 'a ROLLBACK', 'E', query('ROLLBACK') ],
 	[ 'a COMMIT that is only parsed', 'E', QuantaSession::parse('', 'COMMIT'), $sync ],
 	[ 'a statement after a parsed COMMIT', 'E', QuantaSession::parse('', 'COMMIT'), $execute->('r'), $sync ],
 	[ 'a statement before a COMMIT', 'E', query('SELECT 1; COMMIT') ]);
 my @blocks = map { QuantaSession->new($c, $last) } @endings;
 $_->put(QuantaSession::parse('c', 'COMMIT'), QuantaSession::parse('r', 'SELECT 1'), $sync)->answer for @blocks;
-$_->sql('BEGIN; INSERT INTO t VALUES (8)') for @blocks;
+$_->sql('BEGIN; SET LOCAL application_name = lost; INSERT INTO t VALUES (8)') for @blocks;
 $c->kill_all($_) for grep { $_ != $p } $c->all_but($last);
 $c->kill_all($p);
 $c->wait_for(sub { (QuantaCluster::psql($c->conninfo_routed($last), 'SELECT'))[2] =~ /timed out waiting for an available server/ }, 30, 'newcomers are sent away');
@@ -106,8 +107,9 @@ $blocks[$_]->put(@{ $endings[$_] }[ 2 .. $#{ $endings[$_] } ]) for 0 .. $#ending
 is($blocks[$_]->answer, "E:57P03 Z:$endings[$_][1]", "$endings[$_][0] fails with the status $endings[$_][1]") for 0 .. $#endings;
 $c->start($p);
 $c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'none is sent later');
-$c->becomes(sub { $blocks[0]->ask('SELECT sum(x) FROM t') }, 'T D:3 C:SELECT 1 Z:I',
-	'after a failed COMMIT, the next statement needs no ROLLBACK');
+$c->sql_becomes($c->await_primary, 'SELECT count(*) FROM quantadb_routed_sessions', 1 + @blocks, 'the idle sessions move');
+is($blocks[0]->ask('SELECT sum(x) FROM t'), 'T D:3 C:SELECT 1 Z:I', 'after a failed COMMIT, the next statement needs no ROLLBACK');
+isnt($blocks[0]{reported}{application_name}, 'lost', 'and the client learns that its SET LOCAL has ended');
 $c->stop($last);
 is($s->answer, 'FATAL:57P01 closed', 'without router_linger, the router ends with its member');
 done_testing();

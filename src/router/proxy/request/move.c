@@ -250,7 +250,7 @@ send_session_state(QdbSession *session, bool report)
 void
 qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 {
-	bool		report = session->request.open || session->state.status != 'I';
+	bool		report = session->request.open || session->state.status != 'I' || session->relay.lost_block;
 	bool		was_released = session->departure.released != 0;
 
 	if (session->departure.parked != NULL)

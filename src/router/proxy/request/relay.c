@@ -92,27 +92,31 @@ take_use(QdbBytes *rest, QdbMessage *message, char type)
 	return created != NULL && used != NULL && strcmp(created, used) == 0;
 }
 
-/* Does the request execute a COMMIT or the like, and nothing else? */
+/* Does the request execute a COMMIT or PREPARE TRANSACTION, and nothing else? */
 static bool
-only_ends_block(const QdbSession *session)
+only_commits(const QdbSession *session)
 {
 	QdbBytes	rest = qdb_buffer_bytes(&session->relay.text);
 	QdbMessage	message;
 	const char *text = take_step(&rest, &message) ? qdb_request_text(&session->statements, &message) : NULL;
 
-	return text != NULL && qdb_only_ends_block(text) && !session->request.too_long &&
+	return text != NULL && qdb_only_commits(text) && !session->request.too_long &&
 		(message.type != QDB_MSG_PARSE || take_use(&rest, &message, QDB_MSG_BIND)) &&
 		(message.type != QDB_MSG_BIND || take_use(&rest, &message, QDB_MSG_EXECUTE)) && !take_step(&rest, &message);
 }
 
 /*
  * Discards the rest of the request.  The router sends ReadyForQuery itself when the client completes
- * the request.  A COMMIT ends its block even if it fails.  psycopg2 relies on that, and never rolls back after one.
+ * the request.
+ *
+ * As in PostgreSQL, a COMMIT ends its block even if it fails.  psycopg2 relies on that, and does not roll back.  After
+ * a failed ROLLBACK, however, it sends no BEGIN, so that block must stay open.
  */
 void
 qdb_abandon_client_request(QdbSession *session)
 {
-	session->state.status = session->relay.in_block && !only_ends_block(session) ? 'E' : 'I';
+	session->state.status = session->relay.in_block && !only_commits(session) ? 'E' : 'I';
+	session->relay.lost_block |= session->relay.in_block;
 	qdb_drop_transcript(session);
 	qdb_settle_statements(&session->statements, false);
 	session->relay.doubt.link.id = 0;
@@ -365,6 +369,7 @@ qdb_handle_server_message(QdbSession *session, const QdbMessage *message)
 			session->link.requests_done += session->stage == QDB_CLIENT_SERVED;
 			session->stage = QDB_CLIENT_SERVED;
 			session->search.avoided = 0;
+			session->relay.lost_block = false;
 			qdb_close_client_request(session);
 			return true;
 		case QDB_MSG_NOTICE:
