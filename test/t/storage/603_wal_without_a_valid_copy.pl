@@ -44,6 +44,8 @@ for (['durability', 'async', 'quorum'], ['auto_failover', 'off', 'on'])
 	damage_unsent();
 	$c->sql(1, "SET synchronous_commit = local; CREATE TABLE $name ()");
 	$c->sql_becomes($_, "SELECT to_regclass('$name')", $name, "$name = $value: the next commit reaches n$_") for 2, 3;
+	# Both have just restarted, so Raft may have no leader yet.
+	$c->wait_complete;
 	$c->sql(1, "SELECT quantadb_set('$name', '$default')");
 	$c->wait_complete;
 }

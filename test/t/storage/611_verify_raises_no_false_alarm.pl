@@ -48,7 +48,7 @@ my $canceled = IPC::Run::start([ "$ENV{PG_BINDIR}/quantadb", qw(verify -d), $c->
 await_event(3, 'relation');
 $deleter->rows('COMMIT');
 $c->wait_for(sub { $c->sql(1, 'VACUUM dead'); flush_wal();
-	$c->log_of(3) =~ /conflict with recovery.*to_regproc/s }, 60, 'n3 cancels the query');
+	$c->log_of(3) =~ /conflict with recovery.*pg_settings/s }, 60, 'n3 cancels the query');
 $locker->rows('COMMIT');
 $canceled->finish;
 like($text, qr/The members are equal/, 'the program survives a recovery conflict');
