@@ -116,7 +116,7 @@ sub start_slow_run
 {
 	my ($i, $out) = @_;
 	my $run = IPC::Run::start([ "$ENV{PG_BINDIR}/quantadb", qw(verify --json --max-rate=1 -d), $c->conninfo($i) ], '>', $out);
-	$c->sql_becomes($i, q{SELECT backend_xmin IS NULL FROM pg_stat_activity WHERE query LIKE 'SELECT quantadb_verify%'
+	$c->sql_becomes($i, q{SELECT backend_xmin IS NULL FROM pg_stat_activity WHERE query LIKE 'SELECT %quantadb_verify%'
 		AND wait_event_type = 'Extension'}, 't', "a run on n$i holds back neither VACUUM nor replay");
 	return $run;
 }
