@@ -66,7 +66,8 @@ $c->join_witness(6, 1);
 $c->sql_becomes(1, q{SELECT count(*) FROM quantadb_journal WHERE reason = 'region changed'}, 6, 'a witness completes the region');
 
 configure('quantadb.priority = 0', 4, 5);
-like(refusal(1, promote('us')), qr/no node of region "us" can become primary.*HINT: .*quantadb.priority/s, 'priority 0 is refused');
+like(refusal(1, promote('us')), qr/no node of region "us" can become primary.*HINT: .*quantadb.priority/s,
+	'priority 0 is refused');
 configure('quantadb.priority = 100', 4, 5);
 
 $c->sql(1, 'SELECT quantadb_pause()');

@@ -104,11 +104,13 @@ is($s->ask('INSERT INTO t VALUES (6)'), 'E:57P03 Z:I', 'or has waited long enoug
 is($eager->put(query('BEGIN'), query('INSERT INTO t VALUES (7)'))->answer, 'FATAL:57P03 closed', 'nothing runs without its BEGIN');
 is($prepared->put(QuantaSession::execute('b'), QuantaSession::sync())->answer, 'FATAL:57P03 closed', 'nor without one that was prepared');
 $blocks[$_]->put(@{ $endings[$_] }[ 2 .. $#{ $endings[$_] } ]) for 0 .. $#endings;
-is($blocks[$_]->answer, "E:57P03 Z:$endings[$_][1]", "$endings[$_][0] fails with the status $endings[$_][1]") for 0 .. $#endings;
+is($blocks[$_]->answer, "E:57P03 Z:$endings[$_][1]", "$endings[$_][0] fails with the status $endings[$_][1]")
+  for 0 .. $#endings;
 $c->start($p);
 $c->becomes(sub { $s->sql('SELECT sum(x) FROM t') }, 3, 'none is sent later');
-$c->sql_becomes($c->await_primary, 'SELECT count(*) FROM quantadb_routed_sessions', 1 + @blocks, 'the idle sessions move');
-is($blocks[0]->ask('SELECT sum(x) FROM t'), 'T D:3 C:SELECT 1 Z:I', 'after a failed COMMIT, the next statement needs no ROLLBACK');
+$c->sql_becomes($c->await_primary, 'SELECT count(*) FROM quantadb_routed_sessions', 1 + @blocks,
+	'the idle sessions move');
+is($blocks[0]->ask('SELECT sum(x) FROM t'), 'T D:3 C:SELECT 1 Z:I', 'a failed COMMIT needs no ROLLBACK');
 isnt($blocks[0]{reported}{application_name}, 'lost', 'and the client learns that its SET LOCAL has ended');
 $c->stop($last);
 is($s->answer, 'FATAL:57P01 closed', 'without router_linger, the router ends with its member');

@@ -340,7 +340,7 @@ typedef struct QdbRelay
 	int64		started_us;		/* when the current server got it */
 	bool		interrupted;	/* it may have been waiting for a lock */
 	bool		in_block;		/* according to the command tags sent */
-	bool		lost_block;		/* the client has its parameter values */
+	bool		lost_block;		/* the router aborted one: report parameters */
 	bool		abandoned;		/* the router answers it and discards the rest */
 	bool		dropping;		/* discard the rest of the current message */
 	bool		half_closed;	/* the client has sent EOF; see relay.c */
