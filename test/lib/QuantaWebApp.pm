@@ -239,7 +239,10 @@ sub compare
 		is_deeply([ sort split /\n/, $p->sql($_, $stored) ], \@marks,
 			"$when: $_ has the " . @marks . " acknowledged rows of $table") for $p->regions;
 	}
-	$p->all_are('SELECT object FROM quantadb_compare_schemas() UNION ALL SELECT table_name FROM quantadb_conflicts',
+
+	# A migration that adds one column and drops another saves the rows that the other region wrote in between.
+	$p->all_are(q{SELECT object FROM quantadb_compare_schemas() UNION ALL SELECT table_name FROM quantadb_conflicts
+		WHERE (won_row IS NULL AND lost_row::text ~ '"mark\d+"') IS NOT TRUE},
 		'', "$when: no difference or conflict is reported");
 	return;
 }
