@@ -12,7 +12,10 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.router_timeout = 2m
 	conf_of => sub { $_[0] == 3 ? "quantadb.priority = 0\n" : '' });
 $c->await_routers;
 $c->sql(1, q{CREATE TABLE t (x int); CREATE FUNCTION stall() RETURNS int LANGUAGE sql
-	AS $$ SELECT 0 FROM pg_sleep(CASE current_setting('quantadb.node_name') WHEN 'n1' THEN 600 ELSE 0 END) $$});
+	AS $$ SELECT 0 FROM pg_sleep(CASE current_setting('quantadb.node_name') WHEN 'n1' THEN 600 ELSE 0 END) $$;
+	CREATE FUNCTION stall_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM stall(); RETURN NULL; END';
+	CREATE CONSTRAINT TRIGGER stall AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW WHEN (NEW.x = -4)
+	EXECUTE FUNCTION stall_row()});
 
 # ---- a postmaster that does not start backends ----
 
@@ -68,13 +71,15 @@ $c->wait_complete;
 
 # ---- a whole server is killed ----
 
-my ($long, $in_block, $completed, $short, $quick) = map { QuantaSession->new($c, 3) } 1 .. 5;
+my ($long, $in_block, $committing, $completed, $short, $quick) = map { QuantaSession->new($c, 3) } 1 .. 6;
 my @large = map { $_->sql('SELECT pg_backend_pid()') } $long, $completed;
 $c->sql(1, q{SELECT quantadb_set('failover_timeout', '20s')});
 $long->put(query('INSERT INTO t SELECT -1 + stall()'));
 $in_block->sql('BEGIN; INSERT INTO t VALUES (-2)');
 $in_block->put(query('INSERT INTO t SELECT -3 + stall()'));
-$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 2, 'two statements run');
+$committing->sql('BEGIN; INSERT INTO t VALUES (-4)');
+$committing->put(query('COMMIT'));
+$c->sql_becomes(1, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 3, 'three statements run');
 $completed->sql('BEGIN; SELECT pg_sleep(0.7)');
 $quick->sql('BEGIN');
 my $now = $c->sql(3, 'SELECT now()');
@@ -90,6 +95,8 @@ $c->wait_for(sub { $c->state(2) eq 'primary' }, 30, 'n2 takes over');
 kill 'KILL', @large;
 is($long->answer, 'E:QD003 Z:I', 'a long statement is not resent');
 is($in_block->answer, 'E:QD003 Z:E', 'nor in a transaction that could be replayed');
+is($committing->answer, 'E:QD003 Z:I', 'a long COMMIT is not resent, and its error ends the block');
+is($committing->sql('SELECT count(*) FROM t WHERE x = -4'), 0, 'the next statement needs no ROLLBACK');
 is($completed->ask('COMMIT'), 'E:40001 Z:I', 'a transaction with a long statement is not replayed');
 is($quick->ask('COMMIT'), 'C:COMMIT Z:I', 'another one is');
 is($short->answer, 'C:INSERT 0 1 Z:I', 'a statement that was sent to the dying server is resent');
