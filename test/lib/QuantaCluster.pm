@@ -453,14 +453,22 @@ sub stop_background_writer { my ($self, $i) = @_; return $self->stop_idle_proces
 sub stop_idle_process
 {
 	my ($self, $i, $type) = @_;
-	my $activity = "FROM pg_stat_activity WHERE backend_type = '$type'";
-	my $pid = $self->sql($i, "SELECT pid $activity");
+	my $pid = $self->sql($i, "SELECT pid FROM pg_stat_activity WHERE backend_type = '$type'");
+	return $self->stop_sleeping_process($i, $pid, 'Activity');
+}
+
+# The process runs between the attempts.  A busy machine would not schedule it between CONT and an immediate STOP.
+sub stop_sleeping_process
+{
+	my ($self, $i, $pid, $wait_event_type) = @_;
+	my $query = "SELECT wait_event_type FROM pg_stat_activity WHERE pid = $pid";
 	$self->wait_for(
 		sub {
-			kill 'CONT', $pid;
 			halt($pid);
-			return $self->sql($i, "SELECT wait_event_type $activity") eq 'Activity';
-		}, 30, "the $type of n$i is stopped while it sleeps");
+			return 1 if $self->sql($i, $query) eq $wait_event_type;
+			kill 'CONT', $pid;
+			return 0;
+		}, 30, "process $pid of n$i is stopped while it sleeps");
 	return $pid;
 }
 

@@ -67,13 +67,7 @@ sub stop_streamer
 	my ($self, $i) = @_;
 	my ($pid) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /quantadb streamer/ }
 	  QuantaCluster::children_of($self->postmaster($i));
-	$self->wait_for(
-		sub {
-			kill 'CONT', $pid;
-			QuantaCluster::halt($pid);
-			return $self->sql($i, "SELECT wait_event_type FROM pg_stat_activity WHERE pid = $pid") eq 'Extension';
-		}, 30, "the streamer of n$i is stopped while it sleeps");
-	return $pid;
+	return $self->stop_sleeping_process($i, $pid, 'Extension');
 }
 
 sub wait_logged
