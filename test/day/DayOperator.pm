@@ -178,7 +178,12 @@ sub reclone
 	my ($self) = @_;
 	my $i = $self->any_standby;
 	return ("reclone n$i", sub {
-		$self->tool([ 'switchover', 'n' . $self->successor ]) if $self->{shop}->await_primary == $i;
+		if ($self->{shop}->await_primary == $i)
+		{
+			$self->tool([ 'switchover', 'n' . $self->successor ]);
+			# The old primary accepts no connections while it restarts its processes.
+			$self->{site}->await_service;
+		}
 		$self->tool([ 'reclone', "n$i", '--timeout=240' ], $i);
 	});
 }
@@ -291,7 +296,8 @@ sub take_backup
 		my $previous = $shop->on_primary('SELECT last_success FROM quantadb_backups');
 		$shop->on_primary('SELECT quantadb_backup()');
 		$shop->wait_for(sub { $shop->on_primary('SELECT last_success FROM quantadb_backups') ne $previous }, 150, 'a backup is taken');
-		my $said = $self->{site}->backups->run(['verify']);
+		# A scheduled verification may be using the default directory, which all members share here.
+		my $said = $self->{site}->backups->run(['verify'], QUANTADB_VERIFY_PATH => $shop->{dir});
 		die "the verification failed: $said" if $said !~ /^0 /;
 	});
 }

@@ -105,9 +105,12 @@ sub check_growth
 sub crashes
 {
 	my ($log) = @_;
-	my %panicked = map { $_ => 1 } $log =~ /^\S+ \S+ \S+ \[(\d+)\] .*PANIC: /mg;
-	return grep { my ($pid, $signal) = /\(PID (\d+)\) was terminated by signal (\d+)/; $signal != 9 && !($signal == 6 && $panicked{$pid}) }
-	  $log =~ /^(.*\(PID \d+\) was terminated by signal \d+.*)$/mg;
+	my @lines = split(/\n/, $log);
+	my %panicked = map { /^\S+ \S+ \S+ \[(\d+)\] .*PANIC: / ? ($1 => 1) : () } @lines;
+	return grep {
+		my ($pid, $signal) = /\(PID (\d+)\) was terminated by signal (\d+)/;
+		$pid && $signal != 9 && !($signal == 6 && $panicked{$pid})
+	} @lines;
 }
 
 sub check
