@@ -53,7 +53,7 @@ test-replay:
 
 test-day:
 	@DEBIAN_LEVEL=applications QUANTADB_MINUTES=$(or $(MINUTES),30) QUANTADB_SEED=$(or $(SEED),1) \
-		bash test/scripts/in_debian.sh trixie make test ONLY=560
+		QUANTADB_NO_SKIP=1 bash test/scripts/in_debian.sh trixie make test ONLY=560
 
 check-long:
 	@status=0; [ -n "$(ONLY)" ] || SCENARIO=all bash test/scripts/chaos.sh || status=1; \
