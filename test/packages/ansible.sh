@@ -195,6 +195,8 @@ lose_first_machine() {
 	succeeds --limit 'db2'
 	changes_nothing
 	boot 1
+	# The new machine has another Ethernet address, and Ansible waits only 10 s for a connection.
+	await SSH- on 9 timeout 5 bash -c 'head -c 4 </dev/tcp/10.0.0.1/22'
 	succeeds --limit db1
 	expect "$id" status 1 cluster_id
 	has_rows 1
