@@ -282,6 +282,18 @@ followed_cluster(void)
 	return copied;
 }
 
+/*
+ * A standby that was restored from a member's backup has that member's list, and creates its
+ * copies from it when it joins.  So the list must keep up with replay until then.
+ */
+static bool
+has_list_of(uint64 cluster)
+{
+	QdbSlotList stored;
+
+	return qdb_slot_list_load_any(QDB_SLOT_LIST, &stored) && stored.cluster == cluster;
+}
+
 static void
 replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 {
@@ -294,6 +306,11 @@ replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 				(errmsg("[replication] ignoring invalid list of replication slots in WAL record at %X/%X", LSN_FORMAT_ARGS(list_lsn)),
 				 errdetail("The copies of the primary's slots on this node were not updated."),
 				 errhidecontext(true)));
+	else if (followed_cluster()[0] == '\0')
+	{
+		if (has_list_of(list.cluster) && write_files(&list))
+			store_list(data, length, &list);
+	}
 	else if (list.cluster == qdb_cluster_hash(followed_cluster()))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
@@ -315,7 +332,7 @@ redo_message(XLogReaderState *record)
 {
 	const xl_logical_message *message = (const xl_logical_message *) XLogRecGetData(record);
 
-	if (followed_cluster()[0] != '\0' && message->dbId == InvalidOid && !message->transactional &&
+	if (message->dbId == InvalidOid && !message->transactional &&
 		message->prefix_size == sizeof(QDB_SLOTS_PREFIX) &&
 		memcmp(message->message, QDB_SLOTS_PREFIX, sizeof(QDB_SLOTS_PREFIX)) == 0)
 		replay_list(message->message + message->prefix_size, message->message_size, record->ReadRecPtr);

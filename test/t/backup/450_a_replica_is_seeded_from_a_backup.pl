@@ -20,7 +20,7 @@ $c->init(1);
 like($backups->seed(2, 1), qr/^1 .*found no backup/s, 'a cluster without a backup is an error');
 $c->sql(1, $_) for "CREATE TABLESPACE early LOCATION '$dir/early'", 'CREATE EXTENSION amcheck',
   'CREATE TABLE a (n int PRIMARY KEY, v text) TABLESPACE early', 'INSERT INTO a SELECT g, md5(g::text) FROM generate_series(1, 5000) g',
-  q{SELECT pg_create_logical_replication_slot('consumer', 'pgoutput')};
+  q{SELECT pg_create_logical_replication_slot(name, 'pgoutput') FROM unnest('{consumer,dropped}'::name[]) name};
 
 # A member ignores this, but a standby would stop there and promote itself.
 QuantaCluster::append_file($c->node(1)->{data} . '/postgresql.conf', "recovery_target = immediate\nrecovery_target_action = promote\n");
@@ -30,6 +30,9 @@ $backups->take(1);
 like($backups->run([ 'restore', $other ], PGBACKREST_TABLESPACE_MAP_ALL => "$other.spaces"), qr/^0 /, 'another cluster is restored');
 start_restored(3);
 $c->init(3);
+
+# The seed replays these changes before it is a member.
+$c->sql(1, $_) for q{SELECT pg_drop_replication_slot('dropped')}, q{SELECT pg_create_logical_replication_slot('later', 'pgoutput')};
 
 # The archive has a new timeline, and a tablespace that the seed replays again after its start.
 $c->stop(1);
@@ -70,5 +73,6 @@ $backups->join_standby(2, 1);
 is($c->fingerprint(2), $c->fingerprint(1), "it joins its own cluster, and has the primary's rows");
 is($c->amcheck(2), '', 'amcheck finds nothing');
 is($c->sql(1, q{SELECT count(*) FROM quantadb_journal WHERE event ~ '^(clone|rewind)'}), 0, 'without a clone or a rewind');
-$c->sql_becomes(2, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'consumer'}, 1, "it has the cluster's slot");
+$c->sql_becomes(2, q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'},
+	'consumer later', "it has the cluster's slots, and not the one that was dropped after the backup");
 done_testing();
