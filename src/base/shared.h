@@ -245,6 +245,7 @@ typedef struct QdbSharedSlots
 	LWLock	   *lock;			/* held while a list is written or replayed */
 	uint64		generation;		/* of the stored list; under lock */
 	uint64		epoch;			/* in which it was written; under lock */
+	uint64		next_member_id; /* when it was written; under lock */
 	XLogRecPtr	end;			/* of its WAL record; under lock */
 	Latch	   *latch;			/* of the worker; NULL if not running */
 	int64		asked_us;		/* a switchover needs the slots as of this

@@ -348,12 +348,24 @@ write_record(const StringInfoData *bytes)
 	qdb_shared->slots.end = end;
 }
 
+static uint64
+next_member_id(void)
+{
+	uint64		id;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	id = qdb_shared->state.next_member_id;
+	LWLockRelease(qdb_shared->state_lock);
+	return id;
+}
+
 /* Returns false, without writing anything, if a slot advanced concurrently. */
 static bool
 write_list(int64 now, bool names)
 {
 	QdbSlotList list = {.cluster = qdb_cluster_hash(qdb_shared->identity.cluster_id)};
 	StringInfoData bytes;
+	uint64		next_member = next_member_id();
 	TransactionId oldest;
 	bool		recreated;
 
@@ -384,6 +396,7 @@ write_list(int64 now, bool names)
 	qdb_shared->slots.generation++;
 	qdb_slot_list_save(bytes.data, bytes.len, names);
 	qdb_shared->slots.epoch = qdb_shared->seat.open_epoch;
+	qdb_shared->slots.next_member_id = next_member;
 	qdb_positions_due_us = now + Max(POSITIONS_US, bytes.len * INT64CONST(1000000) / BYTES_PER_SECOND);
 	return true;
 }
@@ -405,7 +418,16 @@ load_published(void)
 	published_generation = qdb_shared->slots.generation;
 }
 
-/* A new primary always writes a list, which turns the slots of the former one into copies. */
+/*
+ * A new primary always writes a list, which turns the slots of the former one into copies.  A new member
+ * needs one too: as a plain standby it may have skipped the last list, or removed files that the slots need.
+ */
+static bool
+cluster_changed(void)
+{
+	return qdb_shared->slots.epoch != qdb_shared->seat.open_epoch || qdb_shared->slots.next_member_id != next_member_id();
+}
+
 static bool
 write_list_if_due(bool positions)
 {
@@ -415,7 +437,7 @@ write_list_if_due(bool positions)
 	load_published();
 	collect_slots(&list);
 	(void) collect_gone(&list);
-	names = definitions_changed(&list) || (list.nslots > 0 && qdb_shared->slots.epoch != qdb_shared->seat.open_epoch);
+	names = definitions_changed(&list) || (list.nslots > 0 && cluster_changed());
 	if (!names && !(positions && positions_changed(&list)))
 		return true;
 	if (qdb_shared->seat.open_epoch == 0)

@@ -283,17 +283,9 @@ followed_cluster(void)
 }
 
 /*
- * A standby that was restored from a member's backup has that member's list, and creates its
- * copies from it when it joins.  So the list must keep up with replay until then.
+ * A standby that is not a member has no copies, but creates them from its stored list if it joins.
+ * So that list, which may be as old as a backup, must keep up with replay.
  */
-static bool
-has_list_of(uint64 cluster)
-{
-	QdbSlotList stored;
-
-	return qdb_slot_list_load_any(QDB_SLOT_LIST, &stored) && stored.cluster == cluster;
-}
-
 static void
 replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 {
@@ -307,10 +299,7 @@ replay_list(const char *data, Size length, XLogRecPtr list_lsn)
 				 errdetail("The copies of the primary's slots on this node were not updated."),
 				 errhidecontext(true)));
 	else if (followed_cluster()[0] == '\0')
-	{
-		if (has_list_of(list.cluster) && write_files(&list))
-			store_list(data, length, &list);
-	}
+		store_list(data, length, &list);
 	else if (list.cluster == qdb_cluster_hash(followed_cluster()))
 	{
 		LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);

@@ -78,8 +78,9 @@ $c->sql_becomes(1, $operations, qr/^restart n[23]$/, 'the view shows the member 
 
 # That member may be the Raft leader until it stops, and the primary leads only until it has handed over.
 $c->wait_for(sub { $c->sql(1, 'SELECT count(*) FROM quantadb_nodes WHERE connected') == 2 }, 60, 'it has disconnected');
-my $led = q{SELECT raft_leader IN (SELECT name FROM quantadb_nodes WHERE connected AND name <> 'n1') FROM quantadb_status()};
-$c->wait_for(sub { $c->sql(1, $led) eq 't' }, 60, 'the other standby leads');
+my $led = q{SELECT count(*) FROM quantadb_nodes, quantadb_status() s
+	WHERE connected AND quantadb_nodes.name = s.raft_leader AND s.raft_leader <> 'n1'};
+$c->wait_for(sub { $c->sql(1, $led) == 1 }, 60, 'the other standby leads');
 refused(1, 'quantadb_dissolve()', 'rolling restart');
 $c->sql(1, 'SELECT quantadb_cancel_restart()');
 kill 'CONT', @backends;
