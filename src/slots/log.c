@@ -425,7 +425,8 @@ load_published(void)
 static bool
 cluster_changed(void)
 {
-	return qdb_shared->slots.epoch != qdb_shared->seat.open_epoch || qdb_shared->slots.next_member_id != next_member_id();
+	return qdb_shared->slots.epoch != qdb_shared->seat.open_epoch ||
+		qdb_shared->slots.next_member_id != next_member_id();
 }
 
 static bool

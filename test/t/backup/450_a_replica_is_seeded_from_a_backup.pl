@@ -32,7 +32,8 @@ start_restored(3);
 $c->init(3);
 
 # The seed replays these changes before it is a member.
-$c->sql(1, $_) for q{SELECT pg_drop_replication_slot('dropped')}, q{SELECT pg_create_logical_replication_slot('later', 'pgoutput')};
+$c->sql(1, $_) for q{SELECT pg_drop_replication_slot('dropped')},
+  q{SELECT pg_create_logical_replication_slot('later', 'pgoutput')};
 
 # The archive has a new timeline, and a tablespace that the seed replays again after its start.
 $c->stop(1);
@@ -73,6 +74,7 @@ $backups->join_standby(2, 1);
 is($c->fingerprint(2), $c->fingerprint(1), "it joins its own cluster, and has the primary's rows");
 is($c->amcheck(2), '', 'amcheck finds nothing');
 is($c->sql(1, q{SELECT count(*) FROM quantadb_journal WHERE event ~ '^(clone|rewind)'}), 0, 'without a clone or a rewind');
-$c->sql_becomes(2, q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'},
+$c->sql_becomes(2,
+	q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'},
 	'consumer later', "it has the cluster's slots, and not the one that was dropped after the backup");
 done_testing();

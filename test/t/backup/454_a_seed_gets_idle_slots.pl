@@ -26,5 +26,6 @@ is($c->sql(2, 'SELECT count(*) FROM pg_replication_slots'), 0, 'without creating
 $c->sql(2, 'CHECKPOINT');
 is(unlink($list), 1, 'it has stored the list');
 $backups->join_standby(2, 1);
-$c->sql_becomes(2, q{SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'}, 'idle', 'as a member it has the slot');
+$c->sql_becomes(2, q{SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'},
+	'idle', 'as a member it has the slot');
 done_testing();
