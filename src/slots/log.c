@@ -420,13 +420,14 @@ load_published(void)
 
 /*
  * A new primary always writes a list, which turns the slots of the former one into copies.  A new member
- * needs one too: as a plain standby it may have skipped the last list, or removed files that the slots need.
+ * needs one too: as a plain standby it may have missed the creation of a slot, or removed its files.
  */
 static bool
 cluster_changed(void)
 {
-	return qdb_shared->slots.epoch != qdb_shared->seat.open_epoch ||
-		qdb_shared->slots.next_member_id != next_member_id();
+	uint64		epoch = qdb_shared->seat.open_epoch;
+
+	return qdb_shared->slots.epoch != epoch || (epoch != 0 && qdb_shared->slots.next_member_id != next_member_id());
 }
 
 static bool
