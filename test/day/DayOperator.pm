@@ -274,6 +274,8 @@ sub seed_member
 	my ($self) = @_;
 	my ($shop, $backups, $i) = ($self->{shop}, $self->{site}->backups, $self->any_standby);
 	return ("replace n$i by a restored backup", sub {
+		# The seed learns of a raised max_connections from the archive.
+		$self->await_archive;
 		my $role = $self->destroy_member($i);
 		my $p = $shop->await_primary;
 		my $said = $backups->seed($i, $p);
