@@ -160,7 +160,7 @@ shmem_startup(void)
 			qdb_own_witness_settings();
 			qdb_replay_nothing();
 		}
-		qdb_raise_for_slots();
+		qdb_raise_for_slots(true);
 		qdb_install_archive();
 		qdb_boot_as_standby();
 	}
@@ -261,11 +261,9 @@ _PG_init(void)
 	qdb_install_kept_report();
 	member = qdb_boot_prepare();
 	qdb_guest_prepare(member);
+	qdb_raise_for_slots(member);
 	if (member)
-	{
-		qdb_raise_for_slots();
 		qdb_install_archive();
-	}
 	qdb_raise_for_origins(member);
 	qdb_install_tablespaces();
 	qdb_make_vitals();

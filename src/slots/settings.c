@@ -5,8 +5,9 @@
  *
  * PostgreSQL refuses to start with a logical slot and a wal_level below logical, or with
  * more slots than max_replication_slots.  A copied slot must not keep a member from
- * starting, so both settings are raised as needed.  A standby without room for all copies
- * is treated like one that lacks any other limit (failover/limits.c).
+ * starting, so both settings are raised as needed.  That includes a former member and a copy
+ * of a member's volume.  A standby without room for all copies is treated like one that lacks
+ * any other limit (failover/limits.c).
  *
  * Process: postmaster; quantadb resync (qdb_slots_need); coordinator (qdb_slots_fit).
  *
@@ -21,6 +22,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
+#include "base/datadir/file.h"
 #include "server/slots.h"
 #include "slots/internal.h"
 
@@ -116,18 +118,39 @@ qdb_register_slot_limit(void)
 	on_shmem_exit(raise_in_cycle, (Datum) 0);
 }
 
+/*
+ * A member creates the slots of its own cluster's list.  Any other list, such as that of a restored
+ * backup, counts only for the slots that exist.  The cluster ID is known once shared memory is.
+ */
+static bool
+needs_decoding(const QdbSlotList *list)
+{
+	bool		member = qdb_shared != NULL && qdb_shared->member;
+	bool		own = member && list->cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id);
+
+	for (int i = 0; i < list->nslots; i++)
+	{
+		if (list->slots[i].database != InvalidOid &&
+			(own || qdb_file_exists(psprintf("pg_replslot/%s", NameStr(list->slots[i].name)))))
+			return true;
+	}
+	return false;
+}
+
 void
-qdb_raise_for_slots(void)
+qdb_raise_for_slots(bool member)
 {
 	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "quantadb slots", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old = MemoryContextSwitchTo(context);
+	const QdbSlotList none = {0};
 	QdbSlotList list;
+	bool		listed = qdb_slot_list_load_any(QDB_SLOT_LIST, &list);
 
-	(void) qdb_slot_list_load(QDB_SLOT_LIST, &list);
-	if (wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
+	if (wal_level < QDB_LEAST_DECODED_LEVEL && needs_decoding(&list))
 		raise_setting("wal_level", "logical");
 	/* In a crash restart, shared memory has been sized by now. */
-	if (process_shared_preload_libraries_in_progress)
+	if (process_shared_preload_libraries_in_progress &&
+		(member || (listed && count_slots(&none) > max_replication_slots)))
 		make_room(&list);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);

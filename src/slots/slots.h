@@ -30,10 +30,10 @@ extern void qdb_slots_keep(const char *old_cluster_id);
 extern void qdb_drop_slot_copies(void);
 
 /*
- * Raise settings that are too low to start with the copied slots.  The postmaster of a member
- * calls this before shared memory is sized, and at each crash restart.
+ * Raise settings that are too low to start with the copied slots.  Any server calls this before
+ * shared memory is sized.  A member's postmaster calls it again whenever it has created shared memory.
  */
-extern void qdb_raise_for_slots(void);
+extern void qdb_raise_for_slots(bool member);
 
 /* Raise the limits of slots and origins in a crash restart too.  Call before qdb_apply_register. */
 extern void qdb_register_slot_limit(void);
