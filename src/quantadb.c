@@ -165,7 +165,10 @@ shmem_startup(void)
 		qdb_boot_as_standby();
 	}
 	else if (!IsUnderPostmaster)
+	{
 		qdb_boot_as_former_member();
+		qdb_raise_for_slots(false);
+	}
 	if (!IsUnderPostmaster)
 		qdb_publish_boot_damage();
 }

@@ -23,6 +23,9 @@ extern bool qdb_slots_are_announced(void);
  */
 extern XLogRecPtr qdb_publish_slots(bool positions);
 
+/* log.c: for a primary whose wal_level is too low.  The slots are not saved. */
+extern void qdb_invalidate_logical_slots(void);
+
 /* log.c: when this process should next publish positions that have advanced. */
 extern int64 qdb_positions_due_us;
 

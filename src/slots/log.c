@@ -207,8 +207,8 @@ collect_gone(QdbSlotList *list)
  * A primary with too low a wal_level writes WAL that cannot be decoded.  Invalidate its logical
  * slots, which would otherwise skip those changes silently.
  */
-static void
-invalidate_logical_slots(void)
+void
+qdb_invalidate_logical_slots(void)
 {
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
 	for (int i = 0; i < max_replication_slots; i++)
@@ -467,7 +467,7 @@ qdb_publish_slots(bool positions)
 
 	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
 	if (wal_level < QDB_LEAST_DECODED_LEVEL)
-		invalidate_logical_slots();
+		qdb_invalidate_logical_slots();
 	while (!write_list_if_due(positions))
 		;
 	end = qdb_shared->slots.end;

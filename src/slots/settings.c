@@ -23,6 +23,7 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/former_identity.h"
 #include "server/slots.h"
 #include "slots/internal.h"
 
@@ -118,20 +119,30 @@ qdb_register_slot_limit(void)
 	on_shmem_exit(raise_in_cycle, (Datum) 0);
 }
 
+/* A member creates the slots of its own cluster's list, and so does a copied volume (redo.c). */
+static bool
+creates_slots_of(const QdbSlotList *list)
+{
+	if (!qdb_shared->member)
+		return qdb_is_volume_copy();
+	return list->cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id);
+}
+
 /*
- * A member creates the slots of its own cluster's list.  Any other list, such as that of a restored
- * backup, counts only for the slots that exist.  The cluster ID is known once shared memory is.
+ * Any other list, such as that of a restored backup, counts only for the slots that exist.  Whose list
+ * it is can be told only once shared memory exists.
  */
 static bool
 needs_decoding(const QdbSlotList *list)
 {
-	bool		member = qdb_shared != NULL && qdb_shared->member;
-	bool		own = member && list->cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id);
-
+	if (!qdb_slot_list_has_logical(list))
+		return false;
+	if (qdb_shared != NULL && creates_slots_of(list))
+		return true;
 	for (int i = 0; i < list->nslots; i++)
 	{
 		if (list->slots[i].database != InvalidOid &&
-			(own || qdb_file_exists(psprintf("pg_replslot/%s", NameStr(list->slots[i].name)))))
+			qdb_file_exists(psprintf("pg_replslot/%s", NameStr(list->slots[i].name))))
 			return true;
 	}
 	return false;

@@ -31,7 +31,7 @@ extern void qdb_drop_slot_copies(void);
 
 /*
  * Raise settings that are too low to start with the copied slots.  Any server calls this before
- * shared memory is sized.  A member's postmaster calls it again whenever it has created shared memory.
+ * shared memory is sized.  The postmaster calls it again whenever it has created shared memory.
  */
 extern void qdb_raise_for_slots(bool member);
 
