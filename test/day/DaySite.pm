@@ -143,7 +143,7 @@ sub start_stopped_servers
 }
 
 # Dies with the reason unless there is one primary, which sees all members working.  The pattern is for
-# can_lose and the number of voters.
+# can_lose, the number of voters, and whether a member lacks one of the primary's limits.
 sub assert_settled
 {
 	my ($self, $votes) = @_;
@@ -153,8 +153,10 @@ sub assert_settled
 	my $p = $primaries[0];
 	my $members = $shop->sql($p, q{SELECT string_agg(name || ' ' || state, ', ' ORDER BY name) FROM quantadb_nodes}, timeout => 20);
 	die "n$p sees $members\n" if (() = $members =~ /\b(?:primary|replica|router)\b/g) != ROUTER;
-	my $seen = $shop->sql($p, q{SELECT can_lose, (SELECT count(*) FROM quantadb_nodes WHERE role IN ('voter', 'witness')) FROM quantadb_status()});
-	die "n$p has can_lose and voters $seen\n" if $seen !~ $votes;
+	my $seen = $shop->sql($p, q{SELECT (SELECT can_lose FROM quantadb_status()),
+		count(*) FILTER (WHERE role IN ('voter', 'witness')), count(*) FILTER (WHERE why_not ~ 'required value') > 0
+		FROM quantadb_nodes});
+	die "n$p has can_lose, voters and missing limits $seen\n" if $seen !~ $votes;
 	my @others = grep { $shop->state($_) ne 'replica' } $shop->all_but($p);
 	die "n$others[0] does not stream\n" if @others;
 	return $p;
@@ -170,9 +172,10 @@ sub await_settled
 	return $p;
 }
 
-sub settle { my ($self) = @_; return $self->await_settled(qr/^1\|3$/) }
+sub settle { my ($self) = @_; return $self->await_settled(qr/^1\|3\|/) }
 
-# The same after an interrupted action, which may have left a further voter.
-sub await_service { my ($self) = @_; return $self->await_settled(qr/^[12]\|/) }
+# The same after an interrupted action, which may have left a further voter.  If it has raised a limit, a crash may
+# have applied that on the primary first.  Then can_lose is 0 until the operator restarts the others.
+sub await_service { my ($self) = @_; return $self->await_settled(qr/^[12]\||\|t$/) }
 
 1;

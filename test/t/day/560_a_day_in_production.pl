@@ -32,7 +32,7 @@ QuantaBackup::skip_unless_supported();
 
 my $minutes = $ENV{QUANTADB_MINUTES} || 30;
 my $seed = $ENV{QUANTADB_SEED} || 1;
-my @selected = split(/[\s,]+/, $ENV{QUANTADB_STEPS} // '');
+my @selected = ($ENV{QUANTADB_STEPS} // '') =~ /[^\s,]+/g;
 my $upgrades = !@selected || grep { $_ eq 'upgrade' } @selected;
 my $night = 60 * $minutes / 6;
 note("$minutes minutes, seed $seed");
