@@ -517,6 +517,9 @@ BEGIN
 		-- The user has created these tables by hand.  An error names one that is missing.
 		PERFORM quantadb_mm.share_created(name::regclass, entry) FROM jsonb_array_elements_text(entry -> 'created') name
 		WHERE name::regclass NOT IN (SELECT relation FROM quantadb_mm.tables);
+		IF entry -> 'created' <> '[]' THEN
+			LOCK quantadb_mm.tables IN EXCLUSIVE MODE;		-- see qdb_shared_table_named()
+		END IF;
 	END IF;
 	PERFORM quantadb_mm.store_entry(s.name, entry);
 	PERFORM quantadb_mm.send_home('a', quantadb_mm.schema_key(s.name), jsonb_build_object('number', number));

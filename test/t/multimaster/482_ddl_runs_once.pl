@@ -1,6 +1,7 @@
 # One call shares a schema.  Its DDL runs in one region and reaches the others in order with the data, or is refused.
 use strict;
 use warnings;
+use QuantaClient;
 use QuantaCluster;
 use QuantaPeers;
 use Test::More;
@@ -158,7 +159,14 @@ $p->sql('us', 'SET quantadb.replicate_ddl = off; CREATE TABLE app.early (id int 
 $p->sql('eu', "CREATE TABLE app.early (id int PRIMARY KEY); INSERT INTO app.early VALUES (1); INSERT INTO app.users VALUES (3, 'behind')");
 my $error = "SELECT held_error FROM quantadb_peers WHERE name = 'eu'";
 $p->sql_becomes('us', $error, qr/could not apply DDL command \d+ of schema "app": relation "early" already exists/, 'it is held');
+
+# An apply worker that gets a peer's answer before the commit is visible waits with this lock, or it would not find
+# the table.  So the transaction that shares the table must conflict with it.
+my $worker = QuantaClient::connect_to('127.0.0.1', $p->cluster('us')->node(1)->{sql});
+is(QuantaClient::query($worker, 'BEGIN; LOCK quantadb_mm.tables IN ROW SHARE MODE'), '', 'a session takes that lock');
 $p->sql('us', "SELECT quantadb_skip_ddl('app', " . ($p->sql('us', $error) =~ /(\d+)/)[0] . ')');
+$p->sql_becomes('us', $error, qr/it is waiting for a lock/, 'the table of a skipped command is shared under a lock');
+close $worker;
 regions_agree('and can be skipped');
 
 # ---- missed commands, and another home ----
