@@ -38,7 +38,12 @@ is($migrated->answer, 'C:PREPARE Z:I', 'a new table is found');
 # With asynchronous durability, only a session that has asked for the level strict waits for a quorum.
 my $primary = $c->await_primary;
 my $closes = q{SELECT count(*) FROM quantadb_journal WHERE event = 'membership_close'};
-$c->wait_replayed($_, $primary, 120) for $c->all_but($primary);
+for my $i ($c->all_but($primary))
+{
+	# After its rewind, the former primary can have all the WAL before it has a receiver.
+	$c->wait_for(sub { $c->state($i) eq 'replica' }, 120, "n$i streams");
+	$c->wait_replayed($i, $primary, 120);
+}
 my $before = $c->sql($primary, $closes);
 $c->sql($primary, q{SELECT quantadb_set('durability', 'async')});
 $c->wait_for(sub { $c->sql($primary, $closes) > $before }, 30, 'commits are asynchronous');
