@@ -25,6 +25,13 @@
 #define QDB_HAS_CONFLICT_SLOT	(PG_VERSION_NUM >= 190000)
 #define QDB_CONFLICT_SLOT		"pg_conflict_detection"
 
+/* A slot's file "state", which slot.c keeps private as ReplicationSlotOnDisk. */
+typedef struct QdbSlotOnDisk
+{
+	uint32		header[4];		/* magic, checksum, version, length */
+	ReplicationSlotPersistentData data;
+} QdbSlotOnDisk;
+
 static inline void
 qdb_create_slot(const char *name, ReplicationSlotPersistency persistency)
 {

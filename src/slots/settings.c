@@ -128,24 +128,33 @@ creates_slots_of(const QdbSlotList *list)
 	return list->cluster == qdb_cluster_hash(qdb_shared->identity.cluster_id);
 }
 
+/* The server itself reports a file that it cannot read. */
+static bool
+has_logical_slot(void)
+{
+	DIR		   *dir = AllocateDir("pg_replslot");
+	const struct dirent *entry;
+	QdbSlotOnDisk file;
+	bool		found = false;
+
+	if (dir == NULL && errno == ENOENT)
+		return false;
+	while (!found && (entry = ReadDirExtended(dir, "pg_replslot", LOG)) != NULL)
+		found = strchr(entry->d_name, '.') == NULL &&
+			qdb_read_file(psprintf("pg_replslot/%s/state", entry->d_name), &file, sizeof(file)) == sizeof(file) &&
+			file.data.persistency == RS_PERSISTENT && file.data.database != InvalidOid;
+	FreeDir(dir);
+	return found;
+}
+
 /*
  * Any other list, such as that of a restored backup, counts only for the slots that exist.  Whose list
- * it is can be told only once shared memory exists.
+ * it is can be told only once shared memory exists.  A raised level permits slots that no list names.
  */
 static bool
 needs_decoding(const QdbSlotList *list)
 {
-	if (!qdb_slot_list_has_logical(list))
-		return false;
-	if (qdb_shared != NULL && creates_slots_of(list))
-		return true;
-	for (int i = 0; i < list->nslots; i++)
-	{
-		if (list->slots[i].database != InvalidOid &&
-			qdb_file_exists(psprintf("pg_replslot/%s", NameStr(list->slots[i].name))))
-			return true;
-	}
-	return false;
+	return (qdb_shared != NULL && qdb_slot_list_has_logical(list) && creates_slots_of(list)) || has_logical_slot();
 }
 
 void
@@ -155,13 +164,13 @@ qdb_raise_for_slots(bool member)
 	MemoryContext old = MemoryContextSwitchTo(context);
 	const QdbSlotList none = {0};
 	QdbSlotList list;
-	bool		listed = qdb_slot_list_load_any(QDB_SLOT_LIST, &list);
+	bool		was_member = qdb_slot_list_load_any(QDB_SLOT_LIST, &list) || list.unknown;
 
-	if (wal_level < QDB_LEAST_DECODED_LEVEL && needs_decoding(&list))
+	if (wal_level < QDB_LEAST_DECODED_LEVEL && (member || was_member) && needs_decoding(&list))
 		raise_setting("wal_level", "logical");
 	/* In a crash restart, shared memory has been sized by now. */
 	if (process_shared_preload_libraries_in_progress &&
-		(member || (listed && count_slots(&none) > max_replication_slots)))
+		(member || (was_member && count_slots(&none) > max_replication_slots)))
 		make_room(&list);
 	MemoryContextSwitchTo(old);
 	MemoryContextDelete(context);

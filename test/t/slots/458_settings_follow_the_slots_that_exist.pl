@@ -87,6 +87,12 @@ ok($c->starts(1), 'a former member starts');
 is($c->sql(1, "$logical AND wal_status <> 'lost'"), 3, 'with its slots');
 
 $c->sql(1, q{SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots});
+$c->sql(1, q{SELECT pg_create_logical_replication_slot('later', 'pgoutput')});
+$c->stop(1);
+ok($c->starts(1), 'it also starts with a slot that no list names');
+is($c->sql(1, "$logical AND wal_status <> 'lost'"), 1, 'and keeps that slot');
+
+$c->sql(1, q{SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots});
 restart(1);
 is($c->sql(1, q{SELECT current_setting('wal_level'), current_setting('max_replication_slots')}), 'replica|2',
 	'without slots, it has its own settings');
