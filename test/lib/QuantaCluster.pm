@@ -446,8 +446,37 @@ sub freeze
 	kill 'STOP', halt($self->postmaster($i));
 }
 
-# The background writer of a primary would otherwise add a record to the WAL of an idle server at any time.
-sub stop_background_writer { my ($self, $i) = @_; return $self->stop_idle_process($i, 'background writer') }
+# An idle primary writes WAL at any time in the background writer, and in the workers that the HTTP worker starts
+# to send NOTIFY for a journal event.
+sub stop_background_wal
+{
+	my ($self, $i) = @_;
+	$self->hang_worker($i, 'http');
+	$self->stop_idle_process($i, 'background writer');
+
+	# By now the postmaster has started the last worker.  A new process has the postmaster's title at first.
+	my $postmaster = $self->postmaster($i);
+	my $untitled = slurp("/proc/$postmaster/cmdline");
+	my $titles = sub { map { slurp("/proc/$_/cmdline") } children_of($postmaster) };
+	return $self->wait_for(sub { !grep { $_ eq $untitled || /quantadb notify/ } $titles->() }, 30,
+		"n$i sends no NOTIFY");
+}
+
+# Stops the process in a system call, where it holds no spinlock, and returns its process ID.
+sub hang
+{
+	my ($self, $pid) = @_;
+	$self->wait_for(sub { kill 'CONT', $pid; halt($pid); slurp("/proc/$pid/syscall") !~ /^-1/ }, 30,
+		"process $pid is stopped");
+	return $pid;
+}
+
+sub hang_worker
+{
+	my ($self, $i, $name) = @_;
+	my ($pid) = grep { slurp("/proc/$_/cmdline") =~ /quantadb $name/ } children_of($self->postmaster($i));
+	return $self->hang($pid || die "n$i has no $name");
+}
 
 # Stops the process of that backend_type at a moment when it holds no lock, and returns its process ID.
 sub stop_idle_process

@@ -87,7 +87,7 @@ is(scalar($c->missing_numbers($p, 'w')), 0, "so has the primary n$p");
 
 # From where on and of which timeline a log says that the third node was sent WAL; the fork of its last promotion.
 # That requires all of the old timeline on that node, so the primary writes no last record here.
-$c->stop_background_writer($p);
+$c->stop_background_wal($p);
 $c->wait_for(
 	sub {
 		my $end = $c->sql($p, q{SELECT pg_logical_emit_message(true, 'a', ''); SELECT pg_current_wal_flush_lsn()}) =~ s/.*\n//sr;

@@ -19,7 +19,7 @@ sub process { return (children_named($c, $_[0], qr/$_[1]/))[0] // die "n$_[0] ha
 
 # The session stops one megabyte into the record (cut_record.c).  No other record must come between
 # the switch and this one: the session reads the catalogs, and so prunes them, before the switch.
-$c->stop_background_writer(1);
+$c->stop_background_wal(1);
 $c->arm_killer;
 my $emit = q{SELECT pg_logical_emit_message(false, 'x', repeat('x', %d))};
 my $long = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', '-d', $c->conninfo(1),

@@ -11,10 +11,7 @@ sub start_timeline
 	my (%options) = @_;
 	my $c = QuantaCluster->new_cluster(%options, n => 3, conf => "autovacuum = off\n",
 		conf_of => sub { { 1 => "wal_keep_size = 1GB\n", 2 => "quantadb.priority = 200\n", 3 => "wal_keep_size = 0\n" }->{ $_[0] } });
-	$c->stop_background_writer(1);
-
-	# The WAL writer would flush the commit of a late NOTIFY about the cluster's creation.
-	$c->stop_idle_process(1, 'walwriter');
+	$c->stop_background_wal(1);
 	$c->sql(1, 'CREATE TABLE t (x int); CHECKPOINT');
 	my $segment = $c->sql(1, 'SELECT pg_walfile_name(pg_switch_wal() - 1)');
 	$c->wait_replayed($_, 1) for 2, 3;

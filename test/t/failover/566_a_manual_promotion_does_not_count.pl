@@ -23,7 +23,7 @@ for my $case ([ 0, '', 'at the same switch point' ], [ 1000, '', 'at an earlier 
 {
 	my ($rows, $killed, $what) = @$case;
 	my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\n");
-	$c->stop_background_writer(1);
+	$c->stop_background_wal(1);
 	$c->sql(1, 'CREATE TABLE t (x int)');
 	$c->wait_replayed($_, 1) for 2, 3;
 	my %file = (history => '00000002.history', segment => $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_lsn())') =~ s/^00000001/00000002/r);

@@ -15,7 +15,7 @@ sub new_cluster
 	my $c = QuantaCluster->new_cluster(n => 3, conf => $settings,
 		conf_of => sub { $_[0] == 2 ? "quantadb.priority = 200\n" : '' },
 		env => sub { $_[1]{name} eq 'n2' ? $_[0]->killer_env('rename', '00000002.history', stop => 1) : () });
-	$c->stop_background_writer(1);
+	$c->stop_background_wal(1);
 	$c->sql(1, 'CREATE TABLE t (x int)');
 	return $c;
 }

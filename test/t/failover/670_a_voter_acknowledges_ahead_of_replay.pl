@@ -25,7 +25,7 @@ sub hands_over
 }
 
 # n1 writes no WAL by itself, so it needs no rewind when it returns.
-$c->stop_background_writer(1);
+$c->stop_background_wal(1);
 $c->wait_replayed(2, 1);
 my $startup = $c->stop_idle_process(2, 'startup');
 my $logged = length $c->log_of(2);

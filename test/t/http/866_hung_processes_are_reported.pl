@@ -8,33 +8,12 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => 'max_prepared_transactions = 
 $c->sql(1, $_) for 'CREATE TABLE t (x int)', q{SELECT quantadb_set('durability', 'async')};
 $c->becomes(sub { ($c->http($_, '/readiness'))[0] }, 200, "n$_ is ready") for $c->all;
 
-# A process that is stopped in a system call holds no spinlock.
-sub hang
-{
-	my ($pid) = @_;
-	$c->wait_for(
-		sub {
-			kill 'CONT', $pid;
-			QuantaCluster::halt($pid);
-			return QuantaCluster::slurp("/proc/$pid/syscall") !~ /^-1/;
-		}, 30, "process $pid is stopped");
-	return $pid;
-}
-
-sub hang_worker
-{
-	my ($i, $name) = @_;
-	my ($pid) = grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /quantadb $name/ }
-	  QuantaCluster::children_of($c->postmaster($i));
-	return hang($pid || die "n$i has no $name");
-}
-
 sub answer { return join ' ', $c->http(@_) }
 sub causes { return $c->sql(1, "SELECT string_agg(cause, '; ' ORDER BY cause) FROM quantadb_problems WHERE $_[0]") }
 
 subtest 'the router, the HTTP server and the streamer' => sub {
 	$c->await_routers(2);
-	my @hung = (hang($c->routers(2)), hang_worker(1, 'http'), hang_worker(3, 'streamer'));
+	my @hung = ($c->hang($c->routers(2)), $c->hang_worker(1, 'http'), $c->hang_worker(3, 'streamer'));
 	$c->becomes(sub { answer(2, '/readiness') }, qr/^503 .*router is not responding/, 'its node is not ready');
 	is(($c->http(2, '/replica'))[0], 200, 'but still a replica');
 	$c->becomes(sub { causes(q{name IN ('router_down', 'worker_stuck')}) },
@@ -45,7 +24,7 @@ subtest 'the router, the HTTP server and the streamer' => sub {
 };
 
 subtest 'the coordinator of a standby' => sub {
-	my $hung = hang_worker(2, 'coordinator');
+	my $hung = $c->hang_worker(2, 'coordinator');
 	$c->becomes(sub { ($c->http(2, '/liveness'))[0] }, 503, '/liveness fails');
 	like(answer(2, $_), qr/^503 .*coordinator/, "so does $_") for qw(/replica /read-only /readiness /cluster/health);
 	like(answer(2, '/metrics'), qr/^quantadb_healthy 0$/m, 'the node does not silence the alert about the primary');
@@ -58,7 +37,7 @@ subtest 'the coordinator of a standby' => sub {
 
 subtest 'the coordinator of the primary' => sub {
 	$c->sql(1, q{BEGIN; INSERT INTO t VALUES (2); PREPARE TRANSACTION 'early'});
-	my $hung = hang_worker(1, 'coordinator');
+	my $hung = $c->hang_worker(1, 'coordinator');
 	$c->wait_for(sub { grep { $c->state($_) eq 'primary' } 2, 3 }, 60, 'the others have a primary');
 	$c->becomes(sub { ($c->http(1, '/liveness'))[0] }, 503, '/liveness fails');
 	is($c->state_now(1), 'fenced', 'the former primary does not claim the role');
