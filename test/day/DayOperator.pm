@@ -83,6 +83,16 @@ sub change_setting
 	});
 }
 
+# A rolling restart is refused in the moment in which a member of the standby region turns to its relay.
+sub restart_pending
+{
+	my ($self) = @_;
+	my $names = join ', ', map { "'n$_'" } $self->{site}->nodes_in($self->other_region);
+	my $relayed = "SELECT count(*) FROM quantadb_nodes WHERE name IN ($names) AND upstream IN ($names)";
+	$self->{shop}->wait_for(sub { $self->{shop}->on_primary($relayed) }, 120, 'the standby region uses its relay');
+	return $self->tool([qw(restart --pending --timeout=240)]);
+}
+
 # Lowering max_connections takes another path than raising it.  A new server has the greatest value.
 sub restart_for_setting
 {
@@ -91,7 +101,7 @@ sub restart_for_setting
 	my ($value) = grep { $_ ne $self->{shop}->on_primary("SHOW $name") } @values;
 	return ("set $name to $value, with a rolling restart", sub {
 		$self->tool([ qw(config set), "$name=$value" ]);
-		$self->tool([qw(restart --pending --timeout=240)]);
+		$self->restart_pending;
 		$self->await_everywhere("SHOW $name", $value);
 	});
 }
@@ -255,7 +265,7 @@ sub adopt_limits
 	return if !grep({ $_ == $i } $shop->data_nodes) || $shop->sql($i, 'SHOW max_connections') == $value;
 	$shop->wait_for(sub { $shop->on_primary("SELECT count(*) FROM quantadb_pending WHERE node = 'n$i'") }, 60,
 		"n$i has a pending restart");
-	$self->tool([qw(restart --pending --timeout=240)]);
+	$self->restart_pending;
 	return $self->await_everywhere('SHOW max_connections', $value);
 }
 
