@@ -33,7 +33,7 @@ is_needed(const QdbStatus *status)
 	{
 		const QdbNodeStatus *node = &status->nodes[i];
 
-		if (!node->self && node->connected && (strcmp(node->state, "primary") == 0 || strcmp(node->state, "replica") == 0))
+		if (!node->self && qdb_node_is_working(node))
 			others[n++] = node->member->id;
 	}
 	return !qdb_is_majority(status->state, others, n);

@@ -74,6 +74,7 @@ typedef struct QdbPeerStatus
 	XLogRecPtr	kept_from;		/* oldest WAL it retains; 0 unknown */
 	uint64		upstream;		/* member that it streams from; 0 none */
 	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
+	bool		stuck;			/* in the state replica, but stores no WAL */
 	uint64		promised;
 	uint32		level;			/* core/state/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
@@ -288,6 +289,8 @@ typedef struct QdbSharedReceiver
 	uint64		member;
 	char		refusal[QDB_REASON_SIZE];	/* last STREAM_REFUSED */
 	uint64		refused_by;		/* the member that sent it */
+	int64		full_until_us;	/* it lacks disk space, and does not count as
+								 * streaming (failover/full_disk.c) */
 } QdbSharedReceiver;
 
 /* The worker that receives WAL in place of the walreceiver (wal/ahead.h). */
@@ -458,6 +461,7 @@ typedef struct QdbShared
 	QdbState	state;			/* coordinator; under state_lock */
 	QdbPeerStatus peers[QDB_MAX_MEMBERS];	/* coordinator; under state_lock */
 	int64		flush_lag_us;	/* of this node; like peers */
+	bool		stuck;			/* likewise */
 	QdbPace		pace;			/* likewise */
 	QdbDrainProgress drain;		/* likewise */
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */
@@ -559,6 +563,9 @@ qdb_streaming_from(void)
 	return qdb_shared->target.epoch != 0 && qdb_shared->receiver.epoch == qdb_shared->target.epoch ?
 		qdb_shared->receiver.member : 0;
 }
+
+/* Such a walreceiver stays connected, but acknowledges nothing. */
+extern bool qdb_receiver_lacks_space(int64 now_us);
 
 /* True when this node may write at this moment (I15). */
 extern bool qdb_may_write(void);

@@ -229,3 +229,14 @@ qdb_copy_state(void)
 	LWLockRelease(qdb_shared->state_lock);
 	return copy;
 }
+
+bool
+qdb_receiver_lacks_space(int64 now_us)
+{
+	int64		until_us;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	until_us = qdb_shared->receiver.full_until_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	return now_us < until_us;
+}

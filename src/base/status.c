@@ -223,6 +223,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 			strlcpy(node->state, peer->state, sizeof(node->state));
 			strlcpy(node->why_not, peer->why_not, sizeof(node->why_not));
 			node->failing = peer->failing;
+			node->stuck = peer->stuck;
 			node->upstream = qdb_member_by_id(status->state, peer->upstream);
 			node->slots_lost = peer->slots_lost;
 			node->pace = peer->pace;
@@ -349,6 +350,13 @@ current_primary(const QdbState *state)
 	return reached || qdb_is_majority(state, reachable, n) ? qdb_member_by_id(state, grant->holder) : NULL;
 }
 
+bool
+qdb_node_is_working(const QdbNodeStatus *node)
+{
+	return node->connected && !node->stuck &&
+		(strcmp(node->state, "primary") == 0 || strcmp(node->state, "replica") == 0);
+}
+
 /*
  * Would this voter's copy count if another one were lost now?  It has to be the primary or
  * stream from it; between primaries, to be at the end of what it can have.
@@ -358,7 +366,7 @@ is_sound(const QdbStatus *status, const QdbNodeStatus *node)
 {
 	if (!node->connected || strcmp(node->why_not, QDB_RAFT_LOST_WHY) == 0)
 		return false;
-	return strcmp(node->state, "primary") == 0 || strcmp(node->state, "replica") == 0 ||
+	return qdb_node_is_working(node) ||
 		(status->primary == NULL && (strcmp(node->state, "follower") == 0 ||
 									 strcmp(node->state, "fenced") == 0));
 }
@@ -481,6 +489,7 @@ qdb_collect_status(void)
 	size_t		nlive = 0;
 	XLogRecPtr	kept_from;
 	int64		own_lag_us;
+	bool		own_stuck;
 	QdbPace		own_pace;
 
 	qdb_show_known(state);
@@ -490,6 +499,7 @@ qdb_collect_status(void)
 	status->self = qdb_shared->member ? qdb_shared->identity.member : 0;
 	memcpy(peers, qdb_shared->peers, sizeof(qdb_shared->peers));
 	own_lag_us = qdb_shared->flush_lag_us;
+	own_stuck = qdb_shared->stuck;
 	own_pace = qdb_shared->pace;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -512,6 +522,7 @@ qdb_collect_status(void)
 		if (status->nodes[i].self)
 		{
 			status->nodes[i].flush_lag_us = own_lag_us;
+			status->nodes[i].stuck = own_stuck;
 			status->nodes[i].pace = own_pace;
 			status->nodes[i].pace.replayed = GetXLogReplayRecPtr(NULL);
 		}
@@ -570,6 +581,7 @@ describe_member(const QdbNodeStatus *node)
 		.primary = node->primary,
 		.connected = node->connected,
 		.failing = node->failing,
+		.stuck = node->stuck,
 		.state = node->state,
 		.why_not = node->why_not,
 		.resynchronizing = node->progress.step[0] != '\0',

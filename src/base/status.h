@@ -32,6 +32,7 @@ typedef struct QdbNodeStatus
 	int64		lag_bytes;		/* -1 unknown */
 	int64		lag_us;			/* -1 unknown */
 	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
+	bool		stuck;			/* in the state replica, but stores no WAL */
 	bool		eligible;
 	char		why_not[QDB_REASON_SIZE];
 	QdbProgress progress;
@@ -101,6 +102,9 @@ extern bool qdb_rehearse_now(const QdbStatus *status, const char *name, QdbRehea
 
 /* The coordinator turns; true where it does. */
 extern bool qdb_coordinator_beats(const QdbStatus *status);
+
+/* Is it the primary, or does it stream and acknowledge commits? */
+extern bool qdb_node_is_working(const QdbNodeStatus *node);
 
 /* What the coordinator has last published of another member, or zeros.  Takes state_lock. */
 extern QdbPeerStatus qdb_peer_status(uint64 member);

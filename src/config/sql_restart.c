@@ -45,7 +45,7 @@ must_wait(const QdbStatus *status, char *why)
 	{
 		const QdbNodeStatus *node = &status->nodes[i];
 
-		if (node->connected && (strcmp(node->state, "replica") == 0 || strcmp(node->state, "primary") == 0))
+		if (qdb_node_is_working(node))
 			working[n++] = node->member->id;
 	}
 	return qdb_restart_must_wait(status->state, working, n, why) || has_broken_files(status->state, why);

@@ -49,6 +49,7 @@
 
 #define POLL_US			(200 * 1000)
 #define RECEIVER_POLLS	15
+#define RECONNECT_US	INT64CONST(2000000)
 #define PAUSE_US		INT64CONST(500000)
 #define MAX_DOUBLINGS	6
 #define TABLESPACES		"pg_tblspc/"
@@ -201,6 +202,18 @@ wait_for_disk_space(const char *why)
 	qdb_restart_processes();
 }
 
+/* The mark outlasts this process, because the next walreceiver connects before it fails in the same way. */
+static void
+publish_full_receiver(void)
+{
+	int64		until_us = qdb_now_us() + RECONNECT_US;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->receiver.full_until_us = until_us;
+	SpinLockRelease(&qdb_shared->mutex);
+	qdb_wake_coordinator();
+}
+
 /*
  * Free space before exiting: the startup process requests a new walreceiver as
  * soon as this one is gone.
@@ -209,10 +222,12 @@ static void
 free_disk_space(void)
 {
 	pqsignal(SIGTERM, handle_sigterm);
+	publish_full_receiver();
 	for (int i = 0; i < RECEIVER_POLLS && !shutdown_requested && qdb_least_free_space() < QDB_MIN_FREE_SPACE; i++)
 	{
 		qdb_remove_old_wal(PG_UINT64_MAX, true);
 		pg_usleep(POLL_US);
+		publish_full_receiver();
 	}
 }
 

@@ -106,6 +106,18 @@ qdb_primary_is_unchanged(const QdbVisit *visit)
 		qdb_same_problems(qdb_read_problems(status), AT(reported, "problems"));
 }
 
+/* A standby that stores no WAL can be in the state "replica". */
+static bool
+is_listed_as_not_streaming(json_t *status, const char *name)
+{
+	EACH(problem, AT(status, "problems"))
+	{
+		if (EQUAL(TEXT(problem, "name"), "not_streaming") && EQUAL(TEXT(problem, "node"), name))
+			return true;
+	}
+	return false;
+}
+
 static void
 read_status(QdbVisit *visit, json_t *status)
 {
@@ -123,7 +135,7 @@ read_status(QdbVisit *visit, json_t *status)
 		int			ordinal = dash != NULL ? atoi(dash + 1) : 0;
 		int			pod = find_pod(visit, TEXT(node, "name"));
 		bool		in_quorum = (EQUAL(role, "voter") || EQUAL(role, "witness")) &&
-			json_is_true(AT(node, "connected")) &&
+			json_is_true(AT(node, "connected")) && !is_listed_as_not_streaming(status, TEXT(node, "name")) &&
 			(EQUAL(TEXT(node, "state"), "primary") || EQUAL(TEXT(node, "state"), "replica"));
 
 		cluster->in_quorum += in_quorum;

@@ -108,6 +108,28 @@ subtest 'an empty cluster' => sub {
 	like($result->{events}, qr{Warning/NewCluster}, 'and causes a warning');
 };
 
+subtest 'an outdated pod that is not ready' => sub {
+	my $world = world(voters => 3);
+	$world->{revisions}[0]{metadata}{labels}{'operator.quantadb/applied'} =~ s/\.c\.1\./.c.3./;
+	$world->{StatefulSet}[0]{spec}{replicas} = $world->{rendered}{spec}{replicas} = 3;
+	$world->{StatefulSet}[0]{status}{updateRevision} = 'new';
+	$world->{ConfigMap}[0]{data}{voters} = '3';
+	for my $i (0 .. 2)
+	{
+		my $pod = $world->{Pod}[$i] = dclone($world->{Pod}[0]);
+		$pod->{metadata} = { name => "db-$i", labels => { 'controller-revision-hash' => $i == 1 ? 'old' : 'new' } };
+		$world->{PersistentVolumeClaim}[$i] = dclone($world->{PersistentVolumeClaim}[0]);
+		$world->{PersistentVolumeClaim}[$i]{metadata}{name} = "data-db-$i";
+		$world->{member}{nodes}[$i] =
+		  { name => "db-$i", role => 'voter', connected => $true, state => $i == 0 ? 'primary' : 'replica' };
+	}
+	$world->{Pod}[1]{status}{conditions} = [ { type => 'Ready', status => 'False', lastTransitionTime => $then } ];
+	$world->{Pod}[1]{status}{containerStatuses}[0]{ready} = JSON::PP::false;
+	is(turn($world)->{writes}, 'DELETE pods/db-1', 'is replaced');
+	$world->{member}{problems} = [ { node => 'db-2', name => 'not_streaming', severity => 'warning' } ];
+	is(turn($world)->{writes}, '', 'unless the other standby stores no WAL');
+};
+
 subtest 'a deleted claim' => sub {
 	my $world = world();
 	$world->{PersistentVolumeClaim}[0]{metadata}{deletionTimestamp} = $then;

@@ -122,6 +122,26 @@ test_lag(void)
 	check(qdb_lag_now(&lag, 20000) == 0, "and the newest ends it");
 }
 
+static bool
+is_stuck(QdbStandstill *standstill, bool must_advance, uint64_t lsn, int known_s, int now_s)
+{
+	qdb_watch_standstill(standstill, must_advance, lsn, known_s * INT64_C(1000000), now_s * INT64_C(1000000));
+	return standstill->stuck;
+}
+
+static void
+test_standstill(void)
+{
+	QdbStandstill s = {0};
+
+	check(!is_stuck(&s, false, 500, 100, 100) && !is_stuck(&s, false, 500, 200, 200), "an idle member is not stuck");
+	check(!is_stuck(&s, true, 500, 300, 300) && !is_stuck(&s, true, 500, 309, 309), "its idle time does not count");
+	check(!is_stuck(&s, true, 500, 309, 320), "nor does the time since its last report");
+	check(is_stuck(&s, true, 500, 310, 320), "it is stuck after 10 s at one position");
+	check(!is_stuck(&s, true, 501, 321, 321) && !is_stuck(&s, true, 502, 331, 331), "a slow member is not");
+	check(is_stuck(&s, true, 502, 341, 341) && !is_stuck(&s, false, 502, 342, 342), "nor is one that lacks nothing");
+}
+
 int
 main(void)
 {
@@ -129,6 +149,7 @@ main(void)
 	test_codec(QDB_CODEC_ZSTD, "zstd");
 	test_prefix();
 	test_lag();
+	test_standstill();
 	printf("1..%d\n", number);
 	return failures != 0;
 }

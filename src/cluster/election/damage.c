@@ -88,7 +88,8 @@ pursue_clone(const char *reason)
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 
 	if (grant == NULL || grant->epoch != qdb_shared->promise.epoch ||
-		(qdb_shared->node_state == QDB_NODE_REPLICA && !others_can_commit()))
+		((qdb_shared->node_state == QDB_NODE_REPLICA || qdb_receiver_lacks_space(qdb_co.now_us)) &&
+		 !others_can_commit()))
 		return;
 	if (!RecoveryInProgress())
 		step_down(reason);

@@ -354,7 +354,7 @@ current_node_state(bool in_recovery)
 	if (follows_early(in_recovery))
 		return QDB_NODE_STANDBY;
 	if (qdb_shared->target.epoch != 0 && qdb_shared->receiver.epoch == qdb_shared->target.epoch)
-		return QDB_NODE_REPLICA;
+		return qdb_receiver_lacks_space(qdb_co.now_us) ? QDB_NODE_FOLLOWER : QDB_NODE_REPLICA;
 	return qdb_problem()[0] != '\0' ? QDB_NODE_STANDBY : QDB_NODE_FOLLOWER;
 }
 

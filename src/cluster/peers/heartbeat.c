@@ -424,6 +424,7 @@ qdb_publish_peers(void)
 {
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	qdb_shared->flush_lag_us = qdb_measure_own_lag();
+	qdb_shared->stuck = qdb_watch_own_progress();
 	qdb_shared->pace = qdb_co.pace;
 	qdb_shared->drain = qdb_co.drain;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
@@ -444,6 +445,7 @@ qdb_publish_peers(void)
 		status->kept_from = peer->kept_from;
 		status->upstream = peer->upstream;
 		status->flush_lag_us = qdb_measure_peer_lag(peer);
+		status->stuck = qdb_watch_peer_progress(peer);
 		status->reserved = peer->able && peer->why_not[0] != '\0';
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;
@@ -462,8 +464,9 @@ qdb_member_is_working(const QdbMember *member)
 	if (qdb_lacks_raft_log(member->id))
 		return false;
 	if (member->id == qdb_co.self.member)
-		return qdb_shared->node_state == QDB_NODE_REPLICA || (qdb_shared->node_state == QDB_NODE_PRIMARY && !qdb_co.handing_over);
-	return qdb_peer_connected(peer) && peer->goodbye_boot != peer->boot &&
+		return (qdb_shared->node_state == QDB_NODE_REPLICA && !qdb_shared->stuck) ||
+			(qdb_shared->node_state == QDB_NODE_PRIMARY && !qdb_co.handing_over);
+	return qdb_peer_connected(peer) && peer->goodbye_boot != peer->boot && !peer->standstill.stuck &&
 		qdb_co.now_us - peer->heard_us < qdb_co.state->settings.failover_ms * INT64CONST(1000) &&
 		(strcmp(peer->state, "replica") == 0 || strcmp(peer->state, "primary") == 0);
 }

@@ -111,6 +111,7 @@ typedef struct QdbPeer
 
 	/* flush_lag.c */
 	QdbLagTracker flush_lag;
+	QdbStandstill standstill;
 
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * flush_lag.c
- *		Measure the age of the oldest WAL that each member lacks.
+ *		Measure the age of the oldest WAL that each member lacks, and find the members that store none.
  *
  * The streamer's measurement covers only the members that are connected to it.
  * This one uses the positions in heartbeats, so it also covers members behind a
@@ -12,6 +12,7 @@
  */
 #include "postgres.h"
 
+#include "base/status.h"
 #include "cluster/replicas/replicas.h"
 #include "core/wal/lag.h"
 
@@ -63,4 +64,30 @@ qdb_measure_own_lag(void)
 	static QdbLagTracker tracker;
 
 	return measure(&tracker, qdb_co.wal_end);
+}
+
+/* A member whose walreceiver hangs still reports the state replica. */
+static bool
+watch_progress(QdbStandstill *standstill, bool streams, XLogRecPtr member_end, int64 known_us)
+{
+	bool		lacks_wal = member_end != InvalidXLogRecPtr && member_end < qdb_primary_wal_end();
+
+	qdb_watch_standstill(standstill, streams && lacks_wal, member_end, known_us, qdb_co.now_us);
+	return standstill->stuck;
+}
+
+bool
+qdb_watch_peer_progress(QdbPeer *peer)
+{
+	bool		streams = qdb_peer_connected(peer) && strcmp(peer->state, qdb_node_state_text(QDB_NODE_REPLICA)) == 0;
+
+	return watch_progress(&peer->standstill, streams, peer->wal_end, peer->heard_us);
+}
+
+bool
+qdb_watch_own_progress(void)
+{
+	static QdbStandstill standstill;
+
+	return watch_progress(&standstill, qdb_shared->node_state == QDB_NODE_REPLICA, qdb_co.wal_end, qdb_co.now_us);
 }

@@ -25,6 +25,8 @@ extern uint64 qdb_chosen_upstream(void);
 extern XLogRecPtr qdb_primary_wal_end(void);
 extern int64 qdb_measure_peer_lag(QdbPeer *peer);
 extern int64 qdb_measure_own_lag(void);
+extern bool qdb_watch_peer_progress(QdbPeer *peer); /* true if it is stuck */
+extern bool qdb_watch_own_progress(void);
 
 /* ---- retention.c ---- */
 extern void qdb_retention_turn(void);

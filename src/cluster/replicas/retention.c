@@ -50,12 +50,17 @@ qdb_own_redo(void)
 	return redo;
 }
 
+/*
+ * A follower with an upstream has no space for WAL.  It needs no rewind, and if we kept WAL for one, two such
+ * members could keep each other's disks full.
+ */
 static bool
 follows_epoch(const QdbPeer *peer, const QdbGrant *grant)
 {
 	return grant != NULL && qdb_peer_connected(peer) && peer->promised == grant->epoch &&
 		(strcmp(peer->state, qdb_node_state_text(QDB_NODE_REPLICA)) == 0 ||
-		 strcmp(peer->state, qdb_node_state_text(QDB_NODE_PRIMARY)) == 0);
+		 strcmp(peer->state, qdb_node_state_text(QDB_NODE_PRIMARY)) == 0 ||
+		 (strcmp(peer->state, qdb_node_state_text(QDB_NODE_FOLLOWER)) == 0 && peer->upstream != 0));
 }
 
 /* Once for each time that a member falls behind so far; the holder tells. */

@@ -37,7 +37,7 @@ look_at_peer(QdbUpstreamView *view)
 	view->connected = qdb_peer_connected(peer);
 	view->heard_us = peer->heard_us;
 	view->wants_upstream = peer->wants_upstream;
-	view->streaming = strcmp(peer->state, "replica") == 0 && peer->upstream == view->holder;
+	view->streaming = strcmp(peer->state, "replica") == 0 && !peer->standstill.stuck && peer->upstream == view->holder;
 	view->named_end = peer->wal_end;
 	view->promised = peer->promised;
 }

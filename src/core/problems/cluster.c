@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "core/election/quorum.h"
+#include "core/wal/lag.h"
 
 #define SECOND_US			INT64_C(1000000)
 #define REGION_LAG_US		(60 * SECOND_US)
@@ -92,6 +93,9 @@ judge_member(const QdbMemberFacts *m, bool has_primary, QdbProblemList *list)
 		qdb_add_problem(list, QDB_PROBLEM_RESYNCHRONIZING, id, m->why_not, "node %s is resynchronizing", name);
 	else if (!working && !is_in_state(m, "router") && has_primary)
 		qdb_add_problem(list, QDB_PROBLEM_NOT_STREAMING, id, NULL, "node %s is not streaming", name);
+	else if (m->stuck)
+		qdb_add_problem(list, QDB_PROBLEM_NOT_STREAMING, id, NULL,
+						"node %s lacks WAL, and has stored none for %d s or more", name, QDB_STUCK_SECONDS);
 	else if (candidate && m->why_not[0] != '\0' && !qdb_has_problem(list, QDB_PROBLEM_UNHEALTHY, id) &&
 			 !qdb_has_problem(list, QDB_PROBLEM_DAMAGED, id) && !qdb_has_problem(list, QDB_PROBLEM_COMMITS_STALLED, id))
 		qdb_add_problem(list, QDB_PROBLEM_NOT_ELIGIBLE, id, m->why_not, "node %s is not eligible for promotion", name);

@@ -115,6 +115,7 @@ typedef struct QdbMemberFacts
 	bool		primary;
 	bool		connected;
 	bool		failing;
+	bool		stuck;			/* in the state replica, but stores no WAL */
 	const char *state;			/* as in quantadb_nodes */
 	const char *why_not;
 	bool		resynchronizing;

@@ -58,3 +58,11 @@ qdb_lag_now(const QdbLagTracker *tracker, int64_t now_us)
 	oldest = now_us - tracker->samples[0].time_us;
 	return oldest > tracker->last_us ? oldest : tracker->last_us;
 }
+
+void
+qdb_watch_standstill(QdbStandstill *standstill, bool must_advance, uint64_t lsn, int64_t known_us, int64_t now_us)
+{
+	if (!must_advance || lsn != standstill->lsn)
+		*standstill = (QdbStandstill) {.lsn = must_advance ? lsn : 0,.since_us = now_us};
+	standstill->stuck = known_us - standstill->since_us >= QDB_STUCK_SECONDS * INT64_C(1000000);
+}

@@ -11,6 +11,7 @@
 #ifndef QDB_CORE_LAG_H
 #define QDB_CORE_LAG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define QDB_LAG_SAMPLES		64
@@ -29,6 +30,20 @@ typedef struct QdbLagTracker
 	int64_t		last_us;		/* measured when it last passed a sample; -1
 								 * never */
 } QdbLagTracker;
+
+/* A member that claims to stream is stuck if it lacks WAL and stores none for this long. */
+#define QDB_STUCK_SECONDS	10
+
+typedef struct QdbStandstill
+{
+	uint64_t	lsn;			/* where the member stands; 0 if it is not expected to advance */
+	int64_t		since_us;
+	bool		stuck;
+} QdbStandstill;
+
+/* lsn is the member's position at known_us.  An old report does not show that the member is still there. */
+extern void qdb_watch_standstill(QdbStandstill *standstill, bool must_advance, uint64_t lsn, int64_t known_us,
+								 int64_t now_us);
 
 extern void qdb_lag_reset(QdbLagTracker *tracker);
 

@@ -28,7 +28,15 @@ QuantaNet::run('fallocate', '-l', $free - 65536, "$disk/ballast");
 $c->sql(1, "INSERT INTO t VALUES ($_); SELECT pg_switch_wal()") for 1 .. 5;
 $c->wait_for(sub { QuantaCluster::slurp($c->node(3)->{log}) =~ /No space left/ }, 60, 'the disk is full');
 ok($c->write_ok(1), 'the cluster takes writes');
-$c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 0, 'and says that it survives no loss');
+
+# The walreceiver stays connected while it waits for space, and the next one connects at once.
+my $failures = sub { return scalar(() = $c->log_of(3) =~ /walreceiver.* FATAL: .*No space left/g) };
+my $can_lose = 'SELECT can_lose FROM quantadb_status()';
+$c->wait_for($failures, 60, 'a walreceiver has given up');
+$c->sql_becomes(1, $can_lose, 0, 'and says that it survives no loss');
+my ($before, %seen) = ($failures->());
+$c->wait_for(sub { $seen{ $c->sql(1, $can_lose) } = 1; $failures->() >= $before + 2 }, 60, 'two more have given up');
+is_deeply([ keys %seen ], [0], 'for as long as the disk is full');
 $c->stop(3);
 $c->start(3);
 is($c->sql(3, 'INSERT INTO t VALUES (1) RETURNING x'), 1, "the witness's server starts and takes writes");
