@@ -85,7 +85,7 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 %{dropindir}/10-%{sname}.conf
 
 %changelog
-* Fri Jan 01 2027 QuantaDB contributors <contributors@quantadb.example> - 0.5.0-1
+* Mon Jan 04 2027 QuantaDB contributors <contributors@quantadb.example> - 0.5.0-1
 - See CHANGELOG.md
 
 * Thu Dec 31 2026 QuantaDB contributors <contributors@quantadb.example> - 0.4.0-1
