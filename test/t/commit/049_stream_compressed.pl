@@ -9,23 +9,36 @@ my $c = QuantaCluster->new_cluster(n => 3);
 my $p = $c->primary;
 my ($r, $s) = grep { $_ != $p } $c->all;
 is($c->sql($p, 'SHOW quantadb.replication_buffer'), '1MB', 'the buffer is 1 MB by default');
-my $sum = 'SELECT sum(bytes_raw), sum(bytes_wire) FROM quantadb_replication';
 my $md5 = "SELECT md5(string_agg(t::text, ',' ORDER BY x)) FROM t";
 $c->sql($p, 'CREATE TABLE t (x int, filler char(200))');
+
+# The view is up to 20 ms old, and a frame counts as raw bytes before it is on the wire.  So the counters are read
+# only when they include all WAL that exists now, and nothing is in flight.
+sub bytes_sent
+{
+	my $end = $c->sql($p, 'SELECT pg_current_wal_flush_lsn()');
+	my $query = "SELECT sum(bytes_raw), sum(bytes_wire) FROM quantadb_replication
+		HAVING count(*) FILTER (WHERE flush_lsn = sent_lsn AND flush_lsn >= '$end') = 2";
+	my @bytes;
+	$c->wait_for(sub { @bytes = split /\|/, $c->sql($p, $query) }, 30, 'all WAL is counted');
+	return @bytes;
+}
 
 for my $codec (qw(off lz4 zstd))
 {
 	for my $command ("ALTER SYSTEM SET quantadb.replication_compression = $codec",
 		'SELECT pg_reload_conf()') { $c->sql($p, $command) }
 	$c->wait_for(sub { $c->sql($p, 'SHOW quantadb.replication_compression') eq $codec }, 10, $codec);
-	my @before = split /\|/, $c->sql($p, $sum);
+
+	# The streamer has reloaded its settings by the time that it has sent and counted this checkpoint.
 	$c->sql($p, 'CHECKPOINT');
+	my @before = bytes_sent();
 	$c->sql($p, "INSERT INTO t SELECT g, md5(g::text) FROM generate_series(1, 20000) g; UPDATE t SET filler = 'x' WHERE x % 7 = 0");
 	$c->wait_replayed($_, $p) for $r, $s;
 	my $want = $c->sql($p, $md5);
 	is($c->sql($_, $md5), $want, "$codec: n$_ has the same rows") for $r, $s;
-	my @after;
-	$c->wait_for(sub { @after = split /\|/, $c->sql($p, $sum); $after[0] - $before[0] > 8e6 }, 10, 'bytes are counted');
+	my @after = bytes_sent();
+	cmp_ok($after[0] - $before[0], '>', 8e6, "$codec: the WAL is counted");
 	my $ratio = ($after[1] - $before[1]) / ($after[0] - $before[0]);
 	if ($codec eq 'off') { cmp_ok($ratio, '>=', 1.0, sprintf('off: %.3f bytes on the wire per byte', $ratio)) }
 	else { cmp_ok($ratio, '<', 0.5, sprintf('%s: %.3f bytes on the wire per byte', $codec, $ratio)) }
