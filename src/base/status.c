@@ -489,7 +489,6 @@ qdb_collect_status(void)
 	size_t		nlive = 0;
 	XLogRecPtr	kept_from;
 	int64		own_lag_us;
-	bool		own_stuck;
 	QdbPace		own_pace;
 
 	qdb_show_known(state);
@@ -499,7 +498,7 @@ qdb_collect_status(void)
 	status->self = qdb_shared->member ? qdb_shared->identity.member : 0;
 	memcpy(peers, qdb_shared->peers, sizeof(qdb_shared->peers));
 	own_lag_us = qdb_shared->flush_lag_us;
-	own_stuck = qdb_shared->stuck;
+	status->stuck = qdb_shared->stuck;
 	own_pace = qdb_shared->pace;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -522,7 +521,7 @@ qdb_collect_status(void)
 		if (status->nodes[i].self)
 		{
 			status->nodes[i].flush_lag_us = own_lag_us;
-			status->nodes[i].stuck = own_stuck;
+			status->nodes[i].stuck = status->stuck;
 			status->nodes[i].pace = own_pace;
 			status->nodes[i].pace.replayed = GetXLogReplayRecPtr(NULL);
 		}

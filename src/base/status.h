@@ -52,6 +52,7 @@ typedef struct QdbStatus
 	bool		may_write;
 	bool		followed;		/* the open primary, by a majority */
 	bool		fenced;
+	bool		stuck;			/* in the state replica, but stores no WAL */
 	bool		outdated;		/* the coordinator hangs, so no role or peer is shown as working */
 	QdbSharedService service;
 	uint64		self;			/* member id, 0 when no member */

@@ -195,7 +195,7 @@ qdb_plan_wish(const QdbState *state, const QdbMemberWish *wish, QdbCommand *comm
 	if (result == QDB_OK && !state->settings.async && state->upgrade.phase != QDB_UPGRADE_FROZEN &&
 		loses_majority(state, member, wish->unreachable + wish->not_streaming))
 		return refuse(QDB_CHANGE_OPEN, why, hint, "without this voter, a majority of the remaining voters would not be streaming",
-					  "Wait until quantadb_problems lists no other voter. A clone, a rewind or a failover may be in progress.");
+					  "Wait until quantadb_problems lists no other voter as not_streaming, resynchronizing or member_unreachable. A clone, a rewind or a failover may be in progress.");
 	return result;
 }
 

@@ -26,11 +26,18 @@ like(($c->sql_try(1, 'SELECT quantadb_restart()'))[2], qr/"n3" is unreachable or
 like(($c->sql_try(1, q{SELECT quantadb_remove('n2')}))[2], qr/voters would not be streaming/,
 	'so is the removal of the other standby');
 like(($c->sql_try(2, q{SELECT quantadb_reclone('n2')}))[2], qr/commits need it/, 'and so is its reclone');
+like(join(' ', $c->http(3, $_)), qr/^503 .*lacks WAL and is not storing any/, "n3 fails $_")
+  for qw(/replica /sync /readiness);
+like(join(' ', $c->http(3, '/read-only')), qr/^200 .*"stale": ?true/, 'its reads are marked as stale');
+is(($c->http(2, $_))[0], 200, "n2 passes $_") for qw(/replica /readiness);
+like(($c->sql_try(1, q{SELECT quantadb_promote('n3')}))[2], qr/The primary has not changed/,
+	'a switchover to n3 is canceled');
 $c->sql_becomes(1, $upstream, 'n1', 'n4 turns to the primary');
 $c->sql_becomes(4, 'SELECT x FROM t', '1', 'and receives what it lacks');
 ok($c->write_ok(1), 'the primary still accepts writes');
 
 kill 'CONT', $receiver;
 $c->sql_becomes($_, $seen, '1|', "n$_ counts n3 when it stores WAL again") for $c->all;
+is(($c->http(3, $_))[0], 200, "n3 passes $_") for qw(/replica /readiness);
 is($c->sql(1, 'SELECT epoch FROM quantadb_status()'), 1, 'there was no failover');
 done_testing();
