@@ -26,7 +26,7 @@ for my $i (@others)
 }
 $client->pump_nb;
 is($out, '', 'two of three disks have the commit, and the primary has not told the client');
-is($c->sql($old, 'SELECT bool_and(flush_lsn > pg_current_wal_flush_lsn()) FROM quantadb_replication'), 't',
+$c->sql_becomes($old, 'SELECT bool_and(flush_lsn > pg_current_wal_flush_lsn()) FROM quantadb_replication', 't',
 	'its own disk lacks it');
 is($c->sql($old, 'SELECT count(*) FROM pg_stat_replication WHERE flush_lsn > pg_current_wal_flush_lsn()'), 0,
 	'tools see nobody ahead of the primary');

@@ -71,7 +71,8 @@ for my $i (8 .. 27)
 	$c->sql_try($i, "SELECT quantadb_join('127.0.0.1:$http', '$token')", timeout => 60);
 	$c->wait_for(sub { $c->state($i) eq 'replica' }, 120, "n$i streams");
 }
-is($c->sql($p, "SELECT count(*) FROM quantadb_replication WHERE state = 'streaming'"), '26', '26 streams leave the primary');
+$c->sql_becomes($p, "SELECT count(*) FROM quantadb_replication WHERE state = 'streaming'", '26',
+	'26 streams leave the primary');
 is($c->sql($p, "SELECT count(*) FROM quantadb_nodes WHERE role = 'replica' AND NOT eligible"), '20', 'twenty replicas cannot be primary');
 is(can_lose(), '3', 'and count in no majority');
 $c->sql($p, 'INSERT INTO w VALUES (-1)');
