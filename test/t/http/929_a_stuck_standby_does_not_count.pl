@@ -36,8 +36,19 @@ $c->sql_becomes(1, $upstream, 'n1', 'n4 turns to the primary');
 $c->sql_becomes(4, 'SELECT x FROM t', '1', 'and receives what it lacks');
 ok($c->write_ok(1), 'the primary still accepts writes');
 
-kill 'CONT', $receiver;
+# If no standby stores WAL, the primary is not ready either.  Reads must still have somewhere to go.
+$c->sql(1, 'SELECT quantadb_pause()');
+my $streamer = $c->hang_worker(1, 'streamer');
+$c->sql(1, 'BEGIN; SET LOCAL synchronous_commit = local; INSERT INTO t VALUES (2); COMMIT');
+$c->becomes(sub { ($c->http(3, '/cluster/health'))[0] }, 503, 'commits stall if the streamer hangs');
+is(($c->http(3, '/readiness'))[0], 200, 'n3 is ready then');
+is(($c->http(3, '/replica'))[0], 503, 'but still fails /replica');
+
+kill 'CONT', $receiver, $streamer;
 $c->sql_becomes($_, $seen, '1|', "n$_ counts n3 when it stores WAL again") for $c->all;
-is(($c->http(3, $_))[0], 200, "n3 passes $_") for qw(/replica /readiness);
+for my $path (qw(/replica /readiness))
+{
+	$c->becomes(sub { ($c->http(3, $path))[0] }, 200, "n3 passes $path");
+}
 is($c->sql(1, 'SELECT epoch FROM quantadb_status()'), 1, 'there was no failover');
 done_testing();
