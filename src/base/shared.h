@@ -298,6 +298,7 @@ typedef struct QdbSharedAhead
 {
 	pid_t		pid;			/* 0 unless it may write */
 	QdbWalMark	end;			/* of the last record that it has flushed */
+	QdbWalMark	flushed;		/* can be within a record; zeros unless it runs */
 	QdbWalMark	read_again;		/* walreceiver: where it last sent replay back
 								 * to the files */
 } QdbSharedAhead;
@@ -563,6 +564,9 @@ qdb_streaming_from(void)
 	return qdb_shared->target.epoch != 0 && qdb_shared->receiver.epoch == qdb_shared->target.epoch ?
 		qdb_shared->receiver.member : 0;
 }
+
+/* Like GetWalRcvFlushRecPtr(), but includes the part of a record that the worker of wal/ahead.h has flushed. */
+extern XLogRecPtr qdb_received_end(TimeLineID *timeline);
 
 /* Such a walreceiver stays connected, but acknowledges nothing. */
 extern bool qdb_receiver_lacks_space(int64 now_us);

@@ -15,6 +15,7 @@
 
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/walreceiver.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/shmem.h"
@@ -228,6 +229,18 @@ qdb_copy_state(void)
 	memcpy(copy, &qdb_shared->state, sizeof(QdbState));
 	LWLockRelease(qdb_shared->state_lock);
 	return copy;
+}
+
+XLogRecPtr
+qdb_received_end(TimeLineID *timeline)
+{
+	XLogRecPtr	received = GetWalRcvFlushRecPtr(NULL, timeline);
+	QdbWalMark	ahead;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	ahead = qdb_shared->ahead.flushed;
+	SpinLockRelease(&qdb_shared->mutex);
+	return ahead.timeline == *timeline ? Max(received, ahead.lsn) : received;
 }
 
 bool

@@ -46,6 +46,7 @@ leave(int code, Datum arg)
 		walrcv_disconnect(conn);
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->ahead.pid = 0;
+	qdb_shared->ahead.flushed = qdb_mark(0, InvalidXLogRecPtr);
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_wake_coordinator();
 }
@@ -195,6 +196,9 @@ store_batch(TimeLineID timeline)
 	resetStringInfo(&batch);
 	if (qdb_incoming()->end > end.lsn && qdb_incoming()->end <= flushed)
 		end = qdb_mark(timeline, qdb_incoming()->end);
+	SpinLockAcquire(&qdb_shared->mutex);
+	qdb_shared->ahead.flushed = qdb_mark(timeline, flushed);
+	SpinLockRelease(&qdb_shared->mutex);
 	publish_position();
 }
 

@@ -17,7 +17,6 @@
 #include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "replication/walreceiver.h"
 #include "utils/memutils.h"
 
 #include "base/datadir/history_copy.h"
@@ -108,7 +107,7 @@ qdb_followed_flush(void)
 	XLogRecPtr	received;
 	XLogRecPtr	replayed;
 
-	received = GetWalRcvFlushRecPtr(NULL, &receiving);
+	received = qdb_received_end(&receiving);
 	/* After it: replay passes what is flushed only by the padding of a switched segment (switched.c). */
 	replayed = GetXLogReplayRecPtr(&replaying);
 	return receiving == replaying && received > replayed ? received : replayed;

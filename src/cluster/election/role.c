@@ -16,7 +16,6 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "replication/walreceiver.h"
 #include "server/receiver.h"
 
 #include "base/status.h"
@@ -318,13 +317,14 @@ standing_reason(const QdbMember *self)
 static XLogRecPtr
 current_wal_end(bool in_recovery)
 {
+	TimeLineID	timeline;
 	XLogRecPtr	end;
 
 	if (!in_recovery)
 		return GetFlushRecPtr(NULL);
 	end = GetXLogReplayRecPtr(NULL);
 	if (qdb_shared->receiver.epoch != 0)
-		end = Max(end, GetWalRcvFlushRecPtr(NULL, NULL));
+		end = Max(end, qdb_received_end(&timeline));
 	return Max(end, qdb_scanned_end());
 }
 
