@@ -23,12 +23,20 @@ $c->sql(1, 'CREATE TABLE t AS SELECT generate_series(1, 10000) AS x');
 $c->signal_children('TERM', 3, 'walreceiver');
 $c->wait_for(sub { $c->log_of(3) =~ /ahead of replay/ }, 60, 'n3 receives ahead of replay');
 
+# The first use of a catalog page can write WAL, which would be flushed to its end.  So one session does everything,
+# and runs each query once before the record.
 my $session = DBI->connect('dbi:Pg:' . $c->conninfo(1), '', '', { RaiseError => 1, AutoCommit => 0 });
-my $end = $session->selectrow_array(q{SELECT pg_logical_emit_message(false, 'x', repeat('x', 100000))});
-my $page = $c->sql(1, "SELECT '$end'::pg_lsn - ('$end'::pg_lsn - '0/0') % 8192");
-$c->sql_becomes($_, "SELECT wal_end >= '$page' FROM quantadb_nodes WHERE name = 'n$_'", 't',
-	"n$_ reports the record up to its last page")
-  for $c->all;
+my $emit = q{SELECT pg_logical_emit_message(false, 'x', repeat('x', ?))};
+my $beyond = 'SELECT pg_current_wal_flush_lsn() - ?::pg_lsn';
+sub flushed_beyond { my ($lsn) = @_; return scalar $session->selectrow_array($beyond, undef, $lsn) }
+flushed_beyond($session->selectrow_array($emit, undef, 1));
+my $end = $session->selectrow_array($emit, undef, 100000);
+$c->wait_for(sub { flushed_beyond($end) > -8192 }, 60, 'the primary has flushed whole pages');
+for my $i (2 .. 4)
+{
+	$c->becomes(sub { flushed_beyond($c->sql($i, "SELECT wal_end FROM quantadb_nodes WHERE name = 'n$i'")) }, 0,
+		"n$i reports all that the primary has flushed");
+}
 is($c->sql(1, $upstream), 'n3', 'n4 has it from n3');
 
 $session->do('INSERT INTO t VALUES (0)');
