@@ -243,6 +243,21 @@ sub report
 	});
 }
 
+# A member can be replaced once one Raft leader has missed it for 10 s.  A join waits for that long, but not twice, so
+# the election and the transfer that follow the loss of a leader must be over.
+sub await_settled_leader
+{
+	my ($self) = @_;
+	my $shop = $self->{shop};
+	my ($known, $since) = ('', 0);
+	return $shop->wait_for(
+		sub {
+			my $term = $shop->on_primary('SELECT raft_term FROM quantadb_status()');
+			($known, $since) = ($term, time) if $term ne $known;
+			return time - $since > 10;
+		}, 120, 'the Raft leader has not changed for 10 s');
+}
+
 # Returns the member's role.
 sub destroy_member
 {
@@ -252,6 +267,7 @@ sub destroy_member
 	$shop->kill_all($i);
 	ChaosDisk::order($shop, $i, 'lose', 1);
 	remove_tree($shop->node($i)->{data});
+	$self->await_settled_leader;
 	return $role;
 }
 
