@@ -8,7 +8,8 @@ use ChaosDisk;
 use QuantaCluster;
 use Test::More;
 
-my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.send_unflushed = on\n",
+# The primary must not step down because of a delayed sync.
+my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.send_unflushed = on\nquantadb.stall_timeout = 0\n",
 	env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
 my $old = $c->primary;
 my ($ahead, $away) = $c->all_but($old);
