@@ -111,8 +111,9 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 }
 
 /*
- * Has the seat's holder seen this learner at its own flush position?  Under
- * load, a node in another region always lacks the WAL that is in flight.
+ * Has the seat's holder seen this learner near its own flush position?  Under
+ * load, a learner always lacks the WAL that is in flight, and the streamer
+ * publishes its position with a delay.
  */
 static bool
 is_caught_up(const QdbGrant *last, uint64 member)
@@ -123,13 +124,12 @@ is_caught_up(const QdbGrant *last, uint64 member)
 	if (last != NULL && qdb_grant_is_ours(last))
 	{
 		XLogRecPtr	end = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
-		uint64		slack = qdb_co.state->swap.active ? IN_FLIGHT_BYTES : 0;
 
 		SpinLockAcquire(&qdb_shared->mutex);
 		for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 		{
 			if (qdb_shared->streams[i].member == member && qdb_shared->streams[i].streaming &&
-				qdb_shared->streams[i].flush + slack >= end)
+				qdb_shared->streams[i].flush + IN_FLIGHT_BYTES >= end)
 				found = true;
 		}
 		SpinLockRelease(&qdb_shared->mutex);
