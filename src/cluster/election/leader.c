@@ -15,6 +15,7 @@
 
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
 #include "core/election/progress.h"
 #include "core/rules.h"
 #include "core/sleep/history.h"
@@ -22,7 +23,6 @@
 #define TRANSFER_US			(1000 * 1000)
 #define DEAD_US				(500 * 1000)
 #define RETRY_US			(50 * 1000)
-#define IN_FLIGHT_BYTES		(1024 * 1024)
 
 static bool pending = false;
 static int64 next_decision_us = 0;
@@ -110,34 +110,20 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 	view->closed_membership = peer->closed_membership;
 }
 
-/*
- * Has the seat's holder seen this learner near its own flush position?  Under
- * load, a learner always lacks the WAL that is in flight, and the streamer
- * publishes its position with a delay.
- */
+/* Only the seat's holder knows.  It tells the others in its heartbeats. */
 static bool
 is_caught_up(const QdbGrant *last, uint64 member)
 {
 	const QdbPeer *holder = last != NULL ? qdb_mesh_peer(last->holder) : NULL;
-	bool		found = false;
 
 	if (last != NULL && qdb_grant_is_ours(last))
-	{
-		XLogRecPtr	end = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
-
-		SpinLockAcquire(&qdb_shared->mutex);
-		for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-		{
-			if (qdb_shared->streams[i].member == member && qdb_shared->streams[i].streaming &&
-				qdb_shared->streams[i].flush + IN_FLIGHT_BYTES >= end)
-				found = true;
-		}
-		SpinLockRelease(&qdb_shared->mutex);
-		return found;
-	}
+		return qdb_member_has_caught_up(member);
 	for (uint32 i = 0; holder != NULL && i < holder->ncaught_up; i++)
-		found = found || holder->caught_up[i] == member;
-	return found;
+	{
+		if (holder->caught_up[i] == member)
+			return true;
+	}
+	return false;
 }
 
 /* How long a silence of the seat's holder is none yet. */

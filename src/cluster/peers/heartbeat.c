@@ -48,25 +48,43 @@ primary_heard(void)
 	return peer != NULL && peer->boot == grant->boot ? peer->heard_us : 0;
 }
 
-/* Learners whose flush position is near the primary's; the holder knows. */
+/*
+ * Does this primary stream to the member, and is the member's flush position
+ * near its own?  Under load the two are never equal, because WAL is in flight
+ * and the streamer publishes positions with a delay.  With few writes, a member
+ * whose WAL receiver hangs stays near, so it is excluded separately.
+ */
+bool
+qdb_member_has_caught_up(uint64 member)
+{
+	const QdbPeer *peer = qdb_mesh_peer(member);
+	bool		found = false;
+	XLogRecPtr	end;
+
+	if (qdb_shared->seat.epoch == 0 || RecoveryInProgress() || (peer != NULL && peer->standstill.stuck))
+		return false;
+	end = GetFlushRecPtr(NULL);
+	SpinLockAcquire(&qdb_shared->mutex);
+	for (int i = 0; i < QDB_MAX_MEMBERS && !found; i++)
+	{
+		const QdbStreamStatus *stream = &qdb_shared->streams[i];
+
+		found = stream->member == member && stream->streaming && stream->flush + CAUGHT_UP_BYTES >= end;
+	}
+	SpinLockRelease(&qdb_shared->mutex);
+	return found;
+}
+
 static uint32
 collect_caught_up(uint64 *ids)
 {
 	uint32		n = 0;
-	XLogRecPtr	end;
 
-	if (qdb_shared->seat.epoch == 0 || RecoveryInProgress())
-		return 0;
-	end = GetFlushRecPtr(NULL);
-	SpinLockAcquire(&qdb_shared->mutex);
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{
-		const QdbStreamStatus *stream = &qdb_shared->streams[i];
-
-		if (stream->member != 0 && stream->streaming && stream->flush + CAUGHT_UP_BYTES >= end)
-			ids[n++] = stream->member;
+		if (qdb_member_has_caught_up(qdb_co.state->members[i].id))
+			ids[n++] = qdb_co.state->members[i].id;
 	}
-	SpinLockRelease(&qdb_shared->mutex);
 	return n;
 }
 

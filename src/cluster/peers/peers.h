@@ -19,6 +19,7 @@ extern int64 qdb_next_heartbeat_us(void);
 extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);
 extern void qdb_publish_peers(void);
 extern void qdb_wanted_limits(int32 *wanted);
+extern bool qdb_member_has_caught_up(uint64 member);
 extern bool qdb_member_is_working(const QdbMember *member);
 
 /* ---- level.c ---- */

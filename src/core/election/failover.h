@@ -28,8 +28,8 @@ typedef struct QdbPeerView
 	uint64_t	quorum_epoch;	/* epoch whose gate it says is open */
 	uint64_t	closed_membership;	/* holder only: number it has switched to,
 									 * quorum LSN not behind */
-	bool		caught_up;		/* learner: has reached the primary's flush
-								 * position */
+	bool		caught_up;		/* it stores WAL, and is near the primary's
+								 * flush position */
 	uint64_t	wal_end;		/* as its last heartbeat said, of the last
 								 * holder the most that it said; 0 unknown */
 	int64_t		rewound_us;		/* last progress of its rewind or clone in

@@ -97,7 +97,7 @@ typedef struct QdbHeartbeat
 	uint64_t	lease_sent;		/* of the asking primary's clock */
 	int32_t		limits[QDB_NLIMITS];
 	uint32_t	ncaught_up;
-	uint64_t	caught_up[QDB_MAX_MEMBERS]; /* learners */
+	uint64_t	caught_up[QDB_MAX_MEMBERS]; /* the holder's standbys */
 
 	/*
 	 * 0.1.0 refuses what is longer, so the rest goes only to those who have
