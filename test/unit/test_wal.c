@@ -140,6 +140,9 @@ test_standstill(void)
 	check(is_stuck(&s, true, 500, 310, 320), "it is stuck after 10 s at one position");
 	check(!is_stuck(&s, true, 501, 321, 321) && !is_stuck(&s, true, 502, 331, 331), "a slow member is not");
 	check(is_stuck(&s, true, 502, 341, 341) && !is_stuck(&s, false, 502, 342, 342), "nor is one that lacks nothing");
+	check(!is_stuck(&s, true, 502, 343, 343) && !s.suspect, "a member is not suspect while WAL is in flight");
+	check(!is_stuck(&s, true, 502, 344, 344) && s.suspect, "it is after 1 s at one position");
+	check(!is_stuck(&s, true, 503, 345, 345) && !s.suspect, "and only until it advances");
 }
 
 int

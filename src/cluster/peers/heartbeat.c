@@ -48,20 +48,27 @@ primary_heard(void)
 	return peer != NULL && peer->boot == grant->boot ? peer->heard_us : 0;
 }
 
+/* A member without disk space keeps opening streams, but reports the state follower. */
+static bool
+stores_wal(const QdbPeer *peer)
+{
+	return peer != NULL && !peer->standstill.suspect &&
+		strcmp(peer->state, qdb_node_state_text(QDB_NODE_FOLLOWER)) != 0;
+}
+
 /*
  * Does this primary stream to the member, and is the member's flush position
  * near its own?  Under load the two are never equal, because WAL is in flight
  * and the streamer publishes positions with a delay.  With few writes, a member
- * whose WAL receiver hangs stays near, so it is excluded separately.
+ * that stores no WAL stays near, so it is excluded separately.
  */
 bool
 qdb_member_has_caught_up(uint64 member)
 {
-	const QdbPeer *peer = qdb_mesh_peer(member);
 	bool		found = false;
 	XLogRecPtr	end;
 
-	if (qdb_shared->seat.epoch == 0 || RecoveryInProgress() || (peer != NULL && peer->standstill.stuck))
+	if (qdb_shared->seat.epoch == 0 || RecoveryInProgress() || !stores_wal(qdb_mesh_peer(member)))
 		return false;
 	end = GetFlushRecPtr(NULL);
 	SpinLockAcquire(&qdb_shared->mutex);

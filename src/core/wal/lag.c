@@ -64,5 +64,6 @@ qdb_watch_standstill(QdbStandstill *standstill, bool must_advance, uint64_t lsn,
 {
 	if (!must_advance || lsn != standstill->lsn)
 		*standstill = (QdbStandstill) {.lsn = must_advance ? lsn : 0,.since_us = now_us};
+	standstill->suspect = known_us - standstill->since_us >= QDB_SUSPECT_SECONDS * INT64_C(1000000);
 	standstill->stuck = known_us - standstill->since_us >= QDB_STUCK_SECONDS * INT64_C(1000000);
 }

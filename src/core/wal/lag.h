@@ -34,10 +34,14 @@ typedef struct QdbLagTracker
 /* A member that claims to stream is stuck if it lacks WAL and stores none for this long. */
 #define QDB_STUCK_SECONDS	10
 
+/* After this long it is suspect: too early to report, but no vote should depend on it. */
+#define QDB_SUSPECT_SECONDS	1
+
 typedef struct QdbStandstill
 {
 	uint64_t	lsn;			/* where the member stands; 0 if it is not expected to advance */
 	int64_t		since_us;
+	bool		suspect;
 	bool		stuck;
 } QdbStandstill;
 

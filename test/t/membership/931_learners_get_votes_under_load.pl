@@ -12,14 +12,17 @@ $c->create_first;
 $c->init(1);
 $c->join_copy(2);
 $c->sql(1, 'CREATE TABLE t (x int)');
+$c->copy_node(3, 1);    # This switches to a new WAL segment, which would leave n2 far behind later.
+my $token = $c->sql(1, q{SELECT quantadb_join_token('voter')});
+$c->sql(1, 'INSERT INTO t VALUES (0)');
 $c->wait_replayed(2, 1);
 my $receiver = $c->stop_idle_process(2, 'walreceiver');
 $c->sql(1, 'INSERT INTO t VALUES (0)');
-$c->sql_becomes(1, q{SELECT cause FROM quantadb_problems WHERE name = 'not_streaming'},
-	qr/n2 lacks WAL/, 'n2 stores no WAL');
+sleep 2;    # n2 is suspect then, but not yet reported as stuck.
 
 my $roles = q{SELECT string_agg(role, ' ' ORDER BY name) FROM quantadb_nodes};
-$c->join_copy(3);
+$c->ask_join(3, 1, token => $token);
+$c->wait_for(sub { $c->state(3) eq 'replica' }, 60, 'n3 streams');
 $c->wait_replayed(3, 1);
 sleep 2;    # A promotion would take a few heartbeats.
 is($c->sql(1, $roles), 'voter learner learner', 'n3 waits for n2');
