@@ -5,7 +5,7 @@ use QuantaCluster;
 use QuantaNet;
 use Test::More;
 
-my $c = QuantaCluster->new(n => 3, conf => "quantadb.min_free_space = 0\n");
+my $c = QuantaCluster->new(n => 3, conf => "quantadb.min_free_space = 0\nwal_recycle = off\n");
 my $disk = $c->node(2)->{data} . '.wal';
 END { my $code = $?; if ($c) { $c->teardown; system('umount', '-l', $disk) } $? = $code }
 $c->create_first;
@@ -24,12 +24,17 @@ symlink $disk, $wal or die "symlink: $!";
 $c->start(2);
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 
-# Each round begins a segment, until n2 has no recycled one left.  It then lacks only the start of the last one.
-my $round = 0;
+# The links keep a restartpoint from freeing space.  n2 then lacks only the start of the next segment.
+$c->wait_replayed(2, 1);
+$c->sql(2, 'CHECKPOINT');
+mkdir "$disk/kept" or die "mkdir: $!";
+link $_, s{.*/}{$disk/kept/}r for grep { -f } glob "$disk/0*";
+my ($free) = QuantaCluster::run_ok(qw(df -B1 --output=avail), $disk) =~ /(\d+)/;
+QuantaNet::run('fallocate', '-l', $free - 65536, "$disk/ballast");
+sub failures { return scalar(() = $c->log_of(2) =~ /walreceiver (?:FATAL|PANIC): .*No space left/g) }
 $c->wait_for(sub {
-	my ($free) = QuantaCluster::run_ok(qw(df -B1 --output=avail), $disk) =~ /(\d+)/;
-	QuantaNet::run('fallocate', '-l', $free - 65536, "$disk/ballast." . $round++) if $free > 65536;
-	return 1 if $c->log_of(2) =~ /walreceiver (?:FATAL|PANIC): .*No space left/;
+	return 1 if failures();
+	return 0 if $c->sql(1, q{SELECT lag_bytes FROM quantadb_nodes WHERE name = 'n2'}) ne '0';
 	$c->sql(1, 'SELECT pg_switch_wal()');
 	$c->sql(1, q{SELECT pg_logical_emit_message(true, 'x', 'x')});
 	sleep 1;
@@ -40,10 +45,11 @@ $c->sql_becomes(1, q{SELECT state FROM quantadb_nodes WHERE name = 'n2'}, 'follo
 my $roles = q{SELECT string_agg(role, ' ' ORDER BY name) FROM quantadb_nodes};
 $c->ask_join(3, 1, token => $c->sql(1, q{SELECT quantadb_join_token('voter')}));
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 60, 'n3 streams');
-sleep 10;    # n2 opens a stream at least once in this time.
+my $before = failures();
+$c->wait_for(sub { failures() >= $before + 3 }, 90, 'n2 opens three more streams');
 is($c->sql(1, $roles), 'voter learner learner', 'n3 waits for n2');
 ok($c->write_ok(1), 'the primary accepts writes');
 
-unlink glob "$disk/ballast.*";
+unlink "$disk/ballast" or die "unlink: $!";
 $c->sql_becomes(1, $roles, 'voter voter voter', 'both get their votes when n2 has space');
 done_testing();
