@@ -341,7 +341,7 @@ list_store() {	# path, options
 }
 
 # Adds one cluster's line to $work/clusters: its backups, and the last WAL segment in its archive.
-describe_cluster() {	# name, ID
+describe_cluster() {	# name, ID, "again" for the second reading
 	local written=0 files=0
 	repository=$prefix/$1/$2
 	ask_store --stanza=$stanza --output=json info || die "could not read repository \"$repository\""
@@ -354,9 +354,13 @@ describe_cluster() {	# name, ID
 	fi
 	if jq -e '.[0].backup == []' "$work/info" >/dev/null; then
 		list_store "$1/$2" --recurse
-		# pgBackRest copies the manifest into backup.history when a backup is complete.
+		# pgBackRest copies the manifest into backup.history when a backup is complete, and then writes backup.info.
 		if jq -e 'any(keys[]; test("/backup[.]history/.*manifest"))' "$work/output" >/dev/null; then
-			die "repository \"$prefix/$1/$2\" has had backups, but its backup.info lists none"
+			[ $# = 2 ] || die "repository \"$prefix/$1/$2\" has had backups, but its backup.info lists none"
+			# The first backup may be ending just now.
+			interruptibly sleep 2
+			describe_cluster "$1" "$2" again
+			return
 		fi
 		written=$(jq '[to_entries[] | select(.key | test("^archive/.*/[0-9A-F]{24}-")) | .value.time] | max // 0' "$work/output")
 		files=$(jq 'map(select(.type == "file")) | length' "$work/output")

@@ -74,6 +74,26 @@ my $history = substr($c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_lsn())'),
 is_deeply([ map { QuantaCluster::slurp($_) } glob "$dir/new/shop/*/archive/db/*/$history" ],
 	[ QuantaCluster::slurp("$data/pg_wal/$history") ], 'and the history file, which a seed needs');
 
+# The first answers of this pgBackRest lack the backup, like those from just before the backup ended.
+mkdir "$dir/bin" and chmod 0777, "$dir/bin" or die "could not create a directory: $!";
+QuantaCluster::append_file("$dir/bin/pgbackrest", <<'END');
+#!/bin/bash
+[[ ${*: -1} == info && $(wc -l <"$0.calls") -lt $STALE_ANSWERS ]] || exec /usr/bin/pgbackrest "$@"
+echo >>"$0.calls"
+/usr/bin/pgbackrest "$@" | jq '.[0].backup = []'
+END
+chmod 0755, "$dir/bin/pgbackrest";
+
+sub list_after
+{
+	my ($stale) = @_;
+	QuantaCluster::run_ok(@{ $c->node(1)->{enter} }, qw(truncate -s 0), "$dir/bin/pgbackrest.calls");
+	return $backups->run(['list'], QUANTADB_BACKUP_PATH => "$dir/new", STALE_ANSWERS => $stale,
+		PATH => "$dir/bin:$ENV{PG_BINDIR}:$ENV{PATH}");
+}
+like(list_after(1), qr/^0 .* full /s, 'a first backup may end while the store is being read');
+like(list_after(2), qr/^1 .*its backup.info lists none/s, 'but a list that has lost it is an error');
+
 # The old place has a backup, but lacks the segments in between.
 $c->sql(1, 'INSERT INTO t VALUES (2)');
 $backups->archive(1);
