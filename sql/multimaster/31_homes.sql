@@ -53,16 +53,31 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.require_copy IS
 	'have the peer worker replace our copy of a home table, or fetch the DDL of a schema';
 
--- We have not seen every change before this term, so it does not let us write even if it names this region.
-CREATE FUNCTION quantadb_mm.adopt_term(name text, home text, term text) RETURNS bool
+-- The next home can answer before the commit of hand_over() is visible here.  The lock waits for that.
+CREATE FUNCTION quantadb_mm.home_before(name text, term text) RETURNS quantadb_mm.homes
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	h quantadb_mm.homes := quantadb_mm.home_of(name);
 BEGIN
+	IF h.term < term AND quantadb_mm.may_write(h) THEN
+		LOCK quantadb_mm.homes IN EXCLUSIVE MODE;
+		h := quantadb_mm.home_of(name);
+	END IF;
+	RETURN h;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.home_before IS
+	'like home_of(), but first stop the writers if this term would take the home from this region';
+
+-- We have not seen every change before this term, so it does not let us write even if it names this region.
+CREATE FUNCTION quantadb_mm.adopt_term(name text, home text, term text) RETURNS bool
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	h quantadb_mm.homes := quantadb_mm.home_before(name, term);
+BEGIN
 	IF (h.term < term) IS NOT TRUE THEN
 		RETURN false;
 	ELSIF quantadb_mm.may_write(h) THEN
-		LOCK quantadb_mm.homes IN EXCLUSIVE MODE;
 		RAISE WARNING 'region "%" has taken the home of % from this region', home, quantadb_mm.current_name(name)
 			USING HINT = 'Writes that it did not receive will appear in quantadb_conflicts.';
 	END IF;
@@ -89,7 +104,7 @@ COMMENT ON FUNCTION quantadb_mm.adopt_terms IS
 CREATE FUNCTION quantadb_mm.receive_term(name text, data jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	h quantadb_mm.homes := quantadb_mm.home_of(name);
+	h quantadb_mm.homes := quantadb_mm.home_before(name, data ->> 'term');
 	takes bool := data ->> 'home' = quantadb_mm.region_name() AND NOT h.copy_due;
 BEGIN
 	IF (h.term < data ->> 'term') IS NOT TRUE THEN

@@ -135,4 +135,31 @@ $p->sql('asia', "SELECT quantadb_move_home('slots')");
 $writer->do('COMMIT') or die $writer->errstr;
 $mover->pg_result;
 is($mover->state, '40001', 'a home that another region has taken meanwhile is not forced back');
+
+# ---- an answer that overtakes a commit ----
+
+# WAL is sent before its commit is visible.  Two sessions hold that moment: the second acts as the apply worker.
+$p->converge;
+my ($old_home, $applier) = map { DBI->connect('dbi:Pg:' . $p->cluster('asia')->conninfo(1)) || die $DBI::errstr } 1, 2;
+for my $receive (q{receive_term('public.slots', jsonb_build_object('event', 'taken', 'home', 'us', 'term', ?::text))},
+	q{adopt_term('public.slots', 'us', ?)})
+{
+	$p->sql('asia', "SELECT quantadb_move_home('slots')");
+	$p->converge;
+	my $warnings = '';
+	local $SIG{__WARN__} = sub { $warnings .= shift };
+	$old_home->begin_work;
+	my $term = $old_home->selectrow_array("SELECT quantadb_mm.hand_over('{public.slots}', 'us') ->> 'public.slots'");
+	$applier->begin_work;
+	my $answer = $applier->prepare("SELECT quantadb_mm.$receive", { pg_async => PG_ASYNC });
+	$answer->execute($term);
+	$p->sql_becomes('asia', "SELECT cardinality(pg_blocking_pids($applier->{pg_pid})) > 0", 't', 'the answer waits for the commit');
+	$old_home->commit;
+	$answer->pg_result;
+	$answer->finish;
+	is($applier->selectrow_array("SELECT copy_due FROM quantadb_mm.homes WHERE name = 'public.slots'") . $warnings,
+		'0', 'and the old home needs no copy');
+	$applier->commit;
+	$p->converge;
+}
 done_testing();
