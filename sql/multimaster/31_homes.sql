@@ -139,6 +139,11 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $3);
 BEGIN
+	-- A peer can answer quantadb_share() before its commit is visible here.
+	IF kind = 'd' AND t.id IS NULL THEN
+		PERFORM quantadb_mm.await_lockers('quantadb_mm.tables'::regclass);
+		t := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $3);
+	END IF;
 	IF origin = quantadb_mm.region_name() OR t.since IS DISTINCT FROM substring(sharing FROM ' since (.*)') THEN
 		RETURN;
 	ELSIF kind = 't' THEN

@@ -162,4 +162,16 @@ for my $receive (q{receive_term('public.slots', jsonb_build_object('event', 'tak
 	$applier->commit;
 	$p->converge;
 }
+
+# The same can happen to the description with which a peer answers quantadb_share().
+$p->sql_all('CREATE TABLE late (id int PRIMARY KEY)');
+my $share_late = "SELECT quantadb_share('late', 'home', home => 'us')";
+$p->sql('us', $share_late);
+$p->converge;
+$old_home->do("BEGIN; $share_late") or die $old_home->errstr;
+$p->sql('us', "SELECT quantadb_mm.send_description(t, false) FROM quantadb_mm.tables t WHERE name = 'public.late'");
+$p->sql_becomes('asia', "SELECT count(*) FROM pg_stat_subscription WHERE $old_home->{pg_pid} = ANY (pg_blocking_pids(pid))",
+	'1', 'a description waits for the commit that shares its table');
+$old_home->do('COMMIT') or die $old_home->errstr;
+$p->converge;
 done_testing();
