@@ -39,7 +39,10 @@ sub migrate
 	as_owner($home, "BEGIN; CREATE TABLE app.t$n (id bigserial PRIMARY KEY, v text);
 		INSERT INTO app.t$n (v) VALUES ('a'); ALTER TABLE app.events ADD c$n int DEFAULT $n;
 		INSERT INTO app.users (name) VALUES ('kept $n'), ('gone'); COMMIT");
-	as_owner($home, "ALTER TABLE app.events DROP c$previous");
+
+	# The new column is not a copy of the old one.  The library of 0.4.0 lacks this parameter.
+	as_owner($home, "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'quantadb.migration_window';
+		ALTER TABLE app.events DROP c$previous");
 	as_owner($home, "DROP TABLE app.t$previous");
 	$p->converge;
 	as_owner($other, "INSERT INTO app.t$n (v) VALUES ('b');
