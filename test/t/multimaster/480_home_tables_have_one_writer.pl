@@ -153,7 +153,8 @@ for my $receive (q{receive_term('public.slots', jsonb_build_object('event', 'tak
 	$applier->begin_work;
 	my $answer = $applier->prepare("SELECT quantadb_mm.$receive", { pg_async => PG_ASYNC });
 	$answer->execute($term);
-	$p->sql_becomes('asia', "SELECT cardinality(pg_blocking_pids($applier->{pg_pid})) > 0", 't', 'the answer waits for the commit');
+	$p->sql_becomes('asia', "SELECT cardinality(pg_blocking_pids($applier->{pg_pid})) > 0",
+		't', 'the answer waits for the commit');
 	$old_home->commit;
 	$answer->pg_result;
 	$answer->finish;
@@ -170,7 +171,8 @@ $p->sql('us', $share_late);
 $p->converge;
 $old_home->do("BEGIN; $share_late") or die $old_home->errstr;
 $p->sql('us', "SELECT quantadb_mm.send_description(t, false) FROM quantadb_mm.tables t WHERE name = 'public.late'");
-$p->sql_becomes('asia', "SELECT count(*) FROM pg_stat_subscription WHERE $old_home->{pg_pid} = ANY (pg_blocking_pids(pid))",
+$p->sql_becomes('asia',
+	"SELECT count(*) FROM pg_stat_subscription WHERE $old_home->{pg_pid} = ANY (pg_blocking_pids(pid))",
 	'1', 'a description waits for the commit that shares its table');
 $old_home->do('COMMIT') or die $old_home->errstr;
 $p->converge;
