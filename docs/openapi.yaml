@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: QuantaDB
-  version: 0.5.0
+  version: 0.6.0
   description: |
     Every member serves this API on quantadb.http_port (8432). Health checks return 200 or 503; a load balancer needs only
     the status code. Requests that change the cluster need a bearer token from quantadb_api_token('admin').
@@ -100,7 +100,7 @@ paths:
                 type: object
                 properties:
                   node: {type: string}
-                  quantadb_version: {type: string, example: 0.5.0}
+                  quantadb_version: {type: string, example: 0.6.0}
                   postgresql_version: {type: string, description: Value of server_version}
                   router:
                     type: object

@@ -10,7 +10,7 @@ quantadb:
       ansible_host: 10.0.0.3
   vars:
     quantadb_cluster_name: shop
-    quantadb_version: 0.5.0
+    quantadb_version: 0.6.0
     quantadb_secret: "{{ vault_secret }}"
     quantadb_repository: file:/srv/repo
     quantadb_repository_key: quantadb.gpg

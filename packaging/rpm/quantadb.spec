@@ -11,7 +11,7 @@
 %global dropindir /usr/lib/systemd/system/postgresql-%{pgmajorversion}.service.d
 
 Name:		%{sname}_%{pgmajorversion}
-Version:	0.5.0
+Version:	0.6.0
 Release:	1%{?dist}
 Summary:	High availability for PostgreSQL, as an extension
 Group:		Applications/Databases
@@ -85,6 +85,9 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 %{dropindir}/10-%{sname}.conf
 
 %changelog
+* Tue Jan 05 2027 QuantaDB contributors <contributors@quantadb.example> - 0.6.0-1
+- See CHANGELOG.md
+
 * Mon Jan 04 2027 QuantaDB contributors <contributors@quantadb.example> - 0.5.0-1
 - See CHANGELOG.md
 

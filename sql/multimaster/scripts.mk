@@ -1,7 +1,7 @@
 # Builds the scripts of extension quantadb_multimaster; see README.md in this directory.
 multimaster_version := $(shell sed -n "s/^default_version = '\(.*\)'/\1/p" sql/multimaster/*.control)
 multimaster_install := build/quantadb_multimaster--$(multimaster_version).sql
-multimaster_update  := build/quantadb_multimaster--0.4.0--$(multimaster_version).sql
+multimaster_update  := build/quantadb_multimaster--0.5.0--$(multimaster_version).sql
 multimaster_files    = $(foreach pattern,$1,$(sort $(wildcard sql/multimaster/$(pattern).sql)))
 multimaster_join     = awk 'FNR == 1 && NR > 1 {print ""} 1' $(filter %.sql,$^)
 

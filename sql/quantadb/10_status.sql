@@ -75,7 +75,6 @@ COMMENT ON COLUMN quantadb_replication.bytes_raw IS 'bytes of WAL sent, before c
 COMMENT ON COLUMN quantadb_replication.bytes_wire IS 'bytes sent, after compression';
 COMMENT ON COLUMN quantadb_replication.reconnects IS 'number of times the stream was reestablished';
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_get_problems(
 	OUT node text, OUT name text, OUT severity text, OUT cause text, OUT runbook text) RETURNS SETOF record
 AS 'MODULE_PATHNAME', 'qdb_sql_problems' LANGUAGE C VOLATILE STRICT;
@@ -83,7 +82,6 @@ REVOKE ALL ON FUNCTION quantadb_get_problems() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_problems() TO pg_monitor;
 COMMENT ON FUNCTION quantadb_get_problems() IS 'rows of the view quantadb_problems';
 
--- In the update to 0.5.0.
 CREATE VIEW quantadb_problems AS SELECT * FROM quantadb_get_problems();
 GRANT SELECT ON quantadb_problems TO pg_monitor;
 COMMENT ON VIEW quantadb_problems IS 'one row per current problem of the cluster or of a member, most severe first';
@@ -135,7 +133,6 @@ GRANT EXECUTE ON FUNCTION quantadb_forget_operation(text) TO quantadb_admin;
 COMMENT ON FUNCTION quantadb_forget_operation(text) IS
 	'stop an unfinished reclone, adoption or dissolution from excluding other operations';
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_report(
 	timeout interval DEFAULT '10 seconds', OUT node text, OUT report text, OUT missing text) RETURNS SETOF record
 AS 'MODULE_PATHNAME', 'qdb_sql_report' LANGUAGE C VOLATILE;

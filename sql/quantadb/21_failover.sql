@@ -37,7 +37,6 @@ GRANT EXECUTE ON FUNCTION quantadb_sessions_ended(text) TO pg_monitor;
 COMMENT ON FUNCTION quantadb_sessions_ended(text) IS
 	'number of other sessions that a switchover to the given node would end; null on a standby';
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_failover_estimate(
 	OUT successor text, OUT estimate_ms bigint, OUT backlog_bytes bigint, OUT replay_rate bigint, OUT replay text,
 	OUT writers text)

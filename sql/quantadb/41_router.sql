@@ -34,7 +34,6 @@ COMMENT ON COLUMN quantadb_router.queue_us IS
 	'total time that clients have waited for room in the pool, in microseconds';
 COMMENT ON COLUMN quantadb_router.rebalanced IS 'total number of read-only sessions moved to spread the load';
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_get_routed_session_states(
 	OUT pid int, OUT router text, OUT ssl bool, OUT moved bool, OUT why_pinned text, OUT why_not_replayable text,
 	OUT why_lost text) RETURNS SETOF record

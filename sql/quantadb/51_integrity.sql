@@ -1,13 +1,11 @@
 -- Checks of this node's pages, and the comparison of the members' tables.
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_scrub() RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_scrub' LANGUAGE C VOLATILE;
 REVOKE ALL ON FUNCTION quantadb_scrub() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_scrub() TO quantadb_admin;
 COMMENT ON FUNCTION quantadb_scrub() IS 'start to check all pages of this node';
 
--- In the update to 0.5.0.
 CREATE FUNCTION quantadb_verify(
 	repair bool DEFAULT false, max_rate int DEFAULT 0, timeout interval DEFAULT '1 minute') RETURNS json
 AS 'MODULE_PATHNAME', 'qdb_sql_verify' LANGUAGE C VOLATILE;

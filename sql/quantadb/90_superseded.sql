@@ -35,5 +35,4 @@ AS 'MODULE_PATHNAME', 'qdb_sql_routed_sessions' LANGUAGE C STRICT;
 REVOKE ALL ON FUNCTION quantadb_get_routed_sessions() FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION quantadb_get_routed_sessions() TO pg_monitor;
 
--- In the update to 0.5.0.
 COMMENT ON FUNCTION quantadb_get_routed_sessions() IS 'rows of the view quantadb_routed_sessions, without the reasons';

@@ -1,6 +1,6 @@
 # Builds the scripts of extension quantadb; see sql/README.md.
 quantadb_install := build/quantadb--$(extension_version).sql
-quantadb_update  := build/quantadb--0.4.0--$(extension_version).sql
+quantadb_update  := build/quantadb--0.5.0--$(extension_version).sql
 quantadb_files    = $(foreach pattern,$1,$(sort $(wildcard sql/quantadb/$(pattern).sql)))
 
 DATA_built += $(quantadb_install) $(quantadb_update)

@@ -54,6 +54,7 @@ for version in "$@"; do
 	0.2.0) [ "$major" -ge 19 ] || provide "$version" 429538c ;;
 	0.3.0) [ "$major" -ge 19 ] || provide "$version" 9f8592a ;;
 	0.4.0) provide "$version" d5eb2c6 ;;
+	0.5.0) provide "$version" d12b2811 ;;
 	*) [ -z "${RELEASE_OPTIMIZED:-}" ] || provide "$version" "$version" ;;
 	esac
 done

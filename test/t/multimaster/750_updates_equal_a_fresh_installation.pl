@@ -36,7 +36,7 @@ SQL
 my @releases = split /\n/, $c->sql(1, <<'SQL');
 SELECT version FROM pg_available_extension_versions WHERE name = 'quantadb_multimaster' AND NOT installed ORDER BY 1
 SQL
-is("@releases[0, 1]", '0.3.0 0.4.0', 'the releases can be installed');
+is("@releases[0 .. 2]", '0.3.0 0.4.0 0.5.0', 'the releases can be installed');
 for my $release (@releases)
 {
 	install("VERSION '$release'");
