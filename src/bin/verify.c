@@ -47,7 +47,8 @@ static const char *const summary_query =
 " r (result text, pages_compared bigint, pages_only_read bigint, truncated bool, repair_refused text)";
 
 static const char *const remedies_query =
-"SELECT * FROM json_to_recordset($1::json->'nodes')"
+"SELECT *, EXISTS (SELECT FROM json_array_elements($1::json->'findings') f WHERE f->>'problem' = 'undecided')"
+" AS undecided FROM json_to_recordset($1::json->'nodes')"
 " n (name text, result text, marked bool, recloning bool, \"primary\" bool) ORDER BY name";
 
 static const char *
@@ -89,14 +90,13 @@ print_summary(const PGresult *result)
 static void
 print_remedies(const PGresult *result)
 {
-	bool		undecided = false;
+	bool		undecided = PQntuples(result) > 0 && has(result, 0, "undecided", "t");
 	int			differing = 0;
 
 	for (int row = 0; row < PQntuples(result); row++)
 	{
 		const char *node = field(result, row, "name");
 
-		undecided |= has(result, row, "result", "undecided");
 		differing += has(result, row, "result", "differs");
 		if (has(result, row, "marked", "t"))
 			qdb_cli_say("Node %s is marked, and is not elected while a sound member is available.", node);
@@ -104,15 +104,15 @@ print_remedies(const PGresult *result)
 			qdb_cli_say("A clone of %s was requested. Follow it with \"quantadb status\", then verify again.", node);
 		else if (has(result, row, "result", "differs") && has(result, row, "marked", "f"))
 			qdb_cli_say("Node %s repairs unreadable pages itself. Verify again, and reclone it if it differs.", node);
-		else if (has(result, row, "result", "differs"))
+		else if (has(result, row, "result", "differs") && !undecided)
 			qdb_cli_say("To repair %s, %srun \"quantadb reclone %s\" on that node.", node,
 						has(result, row, "primary", "t") ? "switch over to a sound member, and then " : "", node);
 	}
 	if (differing > 1)
 		qdb_cli_say("Several members differ. Before you reclone one, make sure that a sound member is the primary.");
 	if (undecided)
-		qdb_cli_say("Cannot tell which member is right without a majority. "
-					"Inspect the data on each, and reclone the one that is wrong.");
+		qdb_cli_say("Cannot tell which member is right. Inspect the data on each before you reclone any. "
+					"See \"If the comparison is undecided\" in the manual.");
 }
 
 static int64_t

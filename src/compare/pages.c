@@ -194,11 +194,15 @@ watch_page(QdbRun *run, BatchPage *page, int duration_ms)
 }
 
 static void
-judge(BatchPage *page, int nmembers, bool comparable)
+judge(const QdbRun *run, BatchPage *page, bool comparable)
 {
-	QdbPageVerdict verdict = qdb_judge_samples(page->samples, nmembers, comparable);
-	bool		is_repeated = page->state == PAGE_SUSPECT && memcmp(&verdict, &page->verdict, sizeof(verdict)) == 0;
+	QdbPageVerdict verdict = qdb_judge_samples(page->samples, run->nmembers, comparable);
+	bool		is_repeated;
 
+	/* A page of pg_xact has no LSN. */
+	if (page->item.format != QDB_FORMAT_XACT)
+		qdb_spare_authors(&verdict, page->samples, run->nmembers, run->reigns, run->nreigns);
+	is_repeated = page->state == PAGE_SUSPECT && memcmp(&verdict, &page->verdict, sizeof(verdict)) == 0;
 	if (qdb_blamed_members(&verdict) == 0 && verdict.undecided == 0)
 		return;
 	page->state = is_repeated && page->is_settled ? PAGE_JUDGED : PAGE_SUSPECT;
@@ -233,7 +237,7 @@ run_round(Batch *batch, int round, int64 deadline_us)
 												from, run->request.position);
 		if (!comparable && round >= FIRST_WATCH && page->item.format != QDB_FORMAT_XACT && qdb_now_us() < deadline_us)
 			comparable = watch_page(run, page, round * STEP_MS);
-		judge(page, run->nmembers, comparable);
+		judge(run, page, comparable);
 	}
 }
 

@@ -124,11 +124,14 @@ mark_members(QdbRun *run, const QdbCompareItem *page, QdbMemberSet members)
 void
 qdb_report_verdict(QdbRun *run, const QdbCompareItem *page, const QdbPageVerdict *verdict)
 {
-	QdbMemberSet to_mark = qdb_blamed_members(verdict) & ~run->report->asked_to_mark;
+	/* A member that may have the only good copy of a page must stay eligible, and a source for clones. */
+	QdbMemberSet blamed = qdb_blamed_members(verdict) & ~run->authors;
+	QdbMemberSet to_mark = blamed & ~run->report->asked_to_mark;
 
 	if (qdb_is_left_to_page_repair(page))
 		to_mark &= ~verdict->unreadable;
-	run->blamed |= qdb_blamed_members(verdict);
+	run->blamed |= blamed;
+	run->authors |= verdict->authors;
 	if (page->format == QDB_FORMAT_OPAQUE || verdict->unconfirmed != 0)
 		run->pages_only_read++;
 	else
@@ -138,7 +141,11 @@ qdb_report_verdict(QdbRun *run, const QdbCompareItem *page, const QdbPageVerdict
 	add_finding(run, page, verdict->outvoted, "differs", "differs from the majority");
 	add_finding(run, page, verdict->unreadable, "unreadable", "read error, wrong checksum or invalid page");
 	add_finding(run, page, verdict->no_file, "missing", "the file is missing");
-	add_finding(run, page, verdict->undecided, "undecided", "the copies differ, and none has a majority");
+	if (verdict->authors != 0)
+		add_finding(run, page, verdict->authors, "undecided",
+					"differs from the majority, but was the primary when the page last changed");
+	else
+		add_finding(run, page, verdict->undecided, "undecided", "the copies differ, and none has a majority");
 	if (to_mark != 0)
 		mark_members(run, page, to_mark);
 }

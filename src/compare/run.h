@@ -35,10 +35,13 @@ typedef struct QdbRun
 
 	int			nmembers;		/* all that store tables */
 	QdbRunMember members[QDB_MAX_MEMBERS];
+	int			nreigns;
+	QdbReign	reigns[QDB_MAX_GRANTS];
 	QdbMemberSet all;
 	QdbMemberSet active;		/* empty if the primary has failed */
 	QdbMemberSet blamed;
 	QdbMemberSet undecided;
+	QdbMemberSet authors;		/* in any verdict so far */
 	QdbMemberSet incomplete;	/* something of theirs was not compared */
 	QdbMemberSet marked;		/* by this run or an earlier one */
 	QdbMemberSet recloning;

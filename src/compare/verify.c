@@ -11,6 +11,7 @@
 #include "storage/ipc.h"
 
 #include "api/sql.h"
+#include "core/election/steps.h"
 
 #define MAX_TIMEOUT_MS	(24 * 3600 * 1000)
 
@@ -163,7 +164,7 @@ static const char *
 repair(QdbRun *run)
 {
 	if (run->undecided != 0)
-		return "no majority shows which member is right";
+		return "the comparison cannot tell which member is right";
 	if (run->blamed == 0)
 		return "";
 	if ((run->blamed & (run->blamed - 1)) != 0)
@@ -173,6 +174,22 @@ repair(QdbRun *run)
 	qdb_new_request(run, QDB_COMPARE_RECLONE, 0);
 	run->recloning = qdb_ask(run, run->blamed);
 	return run->recloning != 0 ? "" : "the member did not confirm the request";
+}
+
+/* What is older than the first grant that the state remembers counts as written under it. */
+static void
+find_reigns(QdbRun *run, const QdbState *state, const QdbGrant *current)
+{
+	for (uint32 g = 0; g < state->ngrants; g++)
+	{
+		const QdbGrant *grant = &state->grants[g];
+		QdbReign	reign = {.from = g == 0 ? InvalidXLogRecPtr : grant->fork};
+
+		while (reign.member < run->nmembers && run->members[reign.member].member->id != grant->holder)
+			reign.member++;
+		if (reign.member < run->nmembers && qdb_history_limit(state, current, grant->timeline, &reign.upto))
+			run->reigns[run->nreigns++] = reign;
+	}
 }
 
 static QdbRun *
@@ -193,6 +210,7 @@ make_run(int timeout_ms, int max_rate)
 		if (&state->members[i] != primary && !state->members[i].witness)
 			run->members[run->nmembers++].member = &state->members[i];
 	}
+	find_reigns(run, state, grant);
 	run->all = run->active = (QdbMemberSet) ((UINT64CONST(1) << run->nmembers) - 1);
 	run->timeout_ms = run->request.replay_wait_ms = timeout_ms;
 	run->max_rate = max_rate;

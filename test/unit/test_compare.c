@@ -63,6 +63,49 @@ nobody_is_outvoted_without_a_majority(void)
 	CHECK(judges("aab", false, "uuu"));
 }
 
+/* Member 1 was the primary up to LSN 100, then member 2 up to 200, and member 0 since.  An LSN of 0 is an empty page. */
+static QdbPageVerdict
+verdict_on(uint64_t lsn0, uint64_t lsn1, uint64_t lsn2)
+{
+	static const QdbReign reigns[] = {{1, 0, 100}, {2, 100, 200}, {0, 200, UINT64_MAX}};
+	uint64_t	lsns[] = {lsn0, lsn1, lsn2};
+	QdbSample	samples[3];
+	QdbPageVerdict verdict;
+
+	for (int i = 0; i < 3; i++)
+		samples[i] = (QdbSample) {lsns[i] == 0 ? QDB_SAMPLE_EMPTY : QDB_SAMPLE_PAGE, lsns[i], lsns[i]};
+	verdict = qdb_judge_samples(samples, 3, true);
+	qdb_spare_authors(&verdict, samples, 3, reigns, 3);
+	return verdict;
+}
+
+static bool
+is_spared(int member, QdbPageVerdict verdict)
+{
+	return verdict.authors == QDB_ONLY(member) && verdict.undecided == 7 && qdb_blamed_members(&verdict) == 0;
+}
+
+static bool
+is_outvoted(int member, QdbPageVerdict verdict)
+{
+	return verdict.outvoted == QDB_ONLY(member) && verdict.undecided == 0 && verdict.authors == 0;
+}
+
+static void
+standbys_do_not_outvote_the_author(void)
+{
+	CHECK(is_spared(0, verdict_on(50, 250, 250)));
+	CHECK(is_spared(0, verdict_on(250, 50, 50)));
+	CHECK(is_spared(2, verdict_on(200, 200, 50)));
+	CHECK(is_spared(1, verdict_on(100, 0, 100)));
+	CHECK(is_spared(2, verdict_on(0, 0, 50)));
+	CHECK(is_outvoted(0, verdict_on(50, 200, 200)));
+	CHECK(is_outvoted(2, verdict_on(201, 201, 150)));
+	CHECK(is_outvoted(2, verdict_on(100, 100, 0)));
+	CHECK(is_outvoted(1, verdict_on(0, 150, 0)));
+	CHECK(verdict_on(250, 250, 250).undecided == 0);
+}
+
 static void
 damage_needs_no_majority(void)
 {
@@ -108,6 +151,7 @@ a_full_message_fits_its_frame(void)
 static const Test tests[] = {
 	TEST(the_majority_decides),
 	TEST(nobody_is_outvoted_without_a_majority),
+	TEST(standbys_do_not_outvote_the_author),
 	TEST(damage_needs_no_majority),
 	TEST(a_changing_page_is_not_comparable),
 	TEST(a_full_message_fits_its_frame),

@@ -66,3 +66,32 @@ qdb_judge_samples(const QdbSample *samples, int n, bool comparable)
 		verdict.unconfirmed = readable;
 	return verdict;
 }
+
+void
+qdb_spare_authors(QdbPageVerdict *verdict, const QdbSample *samples, int n, const QdbReign *reigns, int nreigns)
+{
+	QdbMemberSet readable = 0;
+	uint64_t	newest = 0;
+	bool		is_emptied = false;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (!is_readable(&samples[i]))
+			continue;
+		readable |= QDB_ONLY(i);
+		if (samples[i].lsn > newest)
+			newest = samples[i].lsn;
+		is_emptied |= samples[i].state == QDB_SAMPLE_EMPTY && (verdict->outvoted & QDB_ONLY(i)) == 0;
+	}
+
+	/* If the majority has an empty page, that can date from any time after the newest LSN. */
+	for (int i = 0; i < nreigns; i++)
+	{
+		if (newest <= reigns[i].upto && (newest > reigns[i].from || reigns[i].from == 0 || is_emptied))
+			verdict->authors |= verdict->outvoted & QDB_ONLY(reigns[i].member);
+	}
+	if (verdict->authors == 0)
+		return;
+	verdict->outvoted = 0;
+	verdict->undecided = readable;
+}

@@ -35,14 +35,24 @@ typedef uint32_t QdbMemberSet;
 
 #define QDB_ONLY(index)		((QdbMemberSet) 1 << (index))
 
-/* A member is in at most one set.  If it has answered and is in none, its page is sound. */
+/* A member was the primary for the WAL after "from", up to and including "upto". */
+typedef struct QdbReign
+{
+	int			member;			/* index */
+	uint64_t	from;
+	uint64_t	upto;
+} QdbReign;
+
+/* A member is in at most one of the first five sets.  If it has answered and is in none, its page is sound. */
 typedef struct QdbPageVerdict
 {
 	QdbMemberSet unreadable;
 	QdbMemberSet no_file;
 	QdbMemberSet outvoted;
-	QdbMemberSet undecided;		/* these disagree, and none has a majority */
+	QdbMemberSet undecided;		/* these disagree, and no vote can settle that */
 	QdbMemberSet unconfirmed;	/* too few copies could be compared */
+	QdbMemberSet authors;		/* undecided, and in the minority; see
+								 * qdb_spare_authors() */
 } QdbPageVerdict;
 
 extern bool qdb_samples_agree(const QdbSample *a, const QdbSample *b);
@@ -56,6 +66,13 @@ extern bool qdb_samples_are_comparable(const QdbSample *samples, int n, const Qd
 
 /* n counts all members that store tables.  Samples that are not comparable show only damage. */
 extern QdbPageVerdict qdb_judge_samples(const QdbSample *samples, int n, bool comparable);
+
+/*
+ * Standbys run the same code on the same WAL, and so can be wrong together.  They do not outvote the member that
+ * was the primary when the page last changed, whose copy may be the only good one.  The verdict is then undecided.
+ */
+extern void qdb_spare_authors(QdbPageVerdict *verdict, const QdbSample *samples, int n,
+							  const QdbReign *reigns, int nreigns);
 
 static inline QdbMemberSet
 qdb_blamed_members(const QdbPageVerdict *verdict)

@@ -36,9 +36,15 @@ my $good = read_at($primary_file, 0, 8192);
 write_at($primary_file, 0, substr($old{lost}, 0, 8192));
 my $text = join ' ', quantadb($c, 1, 'verify');
 note $text;
-like($text, qr/^2 .*\nn1 +postgres +public.lost +base\S+ +1 +0 +differs.*n1 is marked.*switch over.*reclone n1/s,
-	'the standbys outvote a primary that has lost a write');
+like($text, qr/^2 .*\nn1 +postgres +public.lost +base\S+ +1 +0 +differs.*was the primary when.*Cannot tell/s,
+	'a lost write on the primary is found, but the standbys do not outvote the member that wrote the page');
 write_at($primary_file, 0, $good);
+
+my $gone = file_of($c, 1, 'empty');
+rename($gone, "$gone.away") or die "rename: $!";
+like(join(' ', quantadb($c, 1, 'verify')), qr/^2 .*file is missing.*n1 is marked.*switch over.*reclone n1/s,
+	'a primary that lacks a file is marked');
+rename("$gone.away", $gone) or die "rename: $!";
 
 await_lengths($c, 2);
 $c->stop(2);

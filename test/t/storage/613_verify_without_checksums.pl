@@ -46,7 +46,7 @@ unlink($file) and mkdir($file) or die "$file: $!";
 # The primary cannot list the relations of template1. Page repair accepts this page.
 write_at($c->node(1)->{data} . '/base/1/2662', 24, 'no magic');
 is(findings(verify($c, 3)) . "\n", <<'END', 'unreadable pages are found, and so is damage to the catalog of the primary');
-n1 differs template1 pg_catalog.pg_class_oid_index 0-0
+n1 undecided template1 pg_catalog.pg_class_oid_index 0-0
 n2 differs postgres public.hot 0-0
 n2 unreadable postgres public.broken 0-1
 n2 unreadable postgres public.failing 0-0
