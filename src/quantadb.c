@@ -25,6 +25,7 @@
 #include "net/keys.h"
 #include "net/pass.h"
 #include "server/layout.h"
+#include "failover/database_copy.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
 #include "failover/stage.h"
@@ -277,6 +278,7 @@ _PG_init(void)
 	qdb_install_long_recovery();
 	qdb_install_prepared();
 	qdb_install_page_images();
+	qdb_install_database_copies();
 	qdb_install_receiver();
 	qdb_install_slot_reports();
 	qdb_install_slot_quorum_wait();

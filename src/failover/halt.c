@@ -111,8 +111,8 @@ lacks_tablespace(void)
 	return lacks;
 }
 
-static bool
-may_be_repaired(void)
+bool
+qdb_may_be_repaired(void)
 {
 	return IsPostmasterEnvironment && !qdb_shared->removed && !qdb_is_router_member() &&
 		(may_need_grants || !is_only_member()) && (qdb_is_witness() || !lacks_tablespace());
@@ -163,7 +163,7 @@ qdb_prepare_halt(bool needs_grants)
 void
 qdb_halt_recovery(const char *why)
 {
-	if (!may_be_repaired())
+	if (!qdb_may_be_repaired())
 		ereport(FATAL,
 				(errcode(ERRCODE_DATA_CORRUPTED), errmsg("[failover] could not start recovery: %s", why),
 				 errhint("Restore the file, or restore the server from a backup.")));
@@ -269,7 +269,7 @@ emit_log(ErrorData *error)
 	entered = true;
 	if (halted && error->elevel >= LOG)
 		stay_halted();
-	if (error->elevel >= FATAL && is_damage(error) && !qdb_stop_has_begun() && may_be_repaired())
+	if (error->elevel >= FATAL && is_damage(error) && !qdb_stop_has_begun() && qdb_may_be_repaired())
 		restart_after(error);
 	entered = false;
 }
@@ -279,7 +279,7 @@ static WalReceiverConn *
 connect_receiver(QDB_WALRCV_CONNECT_PARAMS)
 {
 	if (MyBackendType == B_WAL_RECEIVER && qdb_shared->member && GetXLogReplayRecPtr(NULL) == InvalidXLogRecPtr &&
-		may_be_repaired())
+		qdb_may_be_repaired())
 	{
 		note_failure("the WAL of the last checkpoint is damaged or missing", InvalidXLogRecPtr);
 		failures->halt_next = true;

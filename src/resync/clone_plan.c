@@ -31,6 +31,7 @@
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "resync/clone.h"
+#include "failover/database_copy.h"
 #include "failover/own_wal.h"
 #include "failover/wal_files.h"
 #include "server/replay.h"
@@ -246,6 +247,19 @@ fetch_for_slots(QdbClone *clone, XLogRecPtr upto)
 	return !failed;
 }
 
+/* I35: the next attempt starts at a new checkpoint, which is past the copy.  A witness replays none. */
+static bool
+check_copies(QdbClone *clone, QdbWalPath *path)
+{
+	XLogRecPtr	copy = clone->self.witness ? InvalidXLogRecPtr :
+		qdb_find_outdated_copy(path, clone->state.redo, clone->min_recovery);
+
+	if (copy == InvalidXLogRecPtr)
+		return true;
+	qdb_discard_file(QDB_CLONE_STATE);
+	return qdb_fetch_fail(clone->fetch, QDB_OUTDATED_COPY_WHY, LSN_FORMAT_ARGS(copy));
+}
+
 /*
  * All WAL from the redo point to the source's flush position of this moment, which a replica
  * has to bring past the one that the holder named (I11); what was written while that
@@ -285,7 +299,7 @@ qdb_clone_wal(QdbClone *clone)
 	/* No source has this WAL, but a clone that starts at a new checkpoint does not need it. */
 	if (clone->holder_damaged && clone->fetch == clone->primary && qdb_fetch_met_damage(clone->fetch))
 		qdb_discard_file(QDB_CLONE_STATE);
-	return ok;
+	return ok && check_copies(clone, path);
 }
 
 /* ---- control file and label ---- */

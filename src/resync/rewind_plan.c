@@ -23,6 +23,7 @@
 #include "access/xlog_internal.h"
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
+#include "failover/database_copy.h"
 #include "resync/rewind.h"
 #include "storage/fd.h"
 #include "server/wait_event.h"
@@ -192,6 +193,7 @@ find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
 {
 	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, &rewind->history, rewind->welcome.timeline);
 	XLogRecPtr	end;
+	XLogRecPtr	copy;
 
 	path->fallback = XLOGDIR;
 	if (!qdb_wal_is_intact(path, rewind->checkpoint.redo, rewind->end.flush, &end))
@@ -199,6 +201,8 @@ find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
 							  end < rewind->fork ? "this node" : qdb_member_label(rewind->grant->holder));
 	if (end <= source->parts[source->nparts - 1].begin)
 		ereport(ERROR, (errmsg("the source node has no WAL record on timeline %u", rewind->welcome.timeline)));
+	if ((copy = qdb_find_outdated_copy(path, rewind->checkpoint.redo, end)) != InvalidXLogRecPtr)
+		qdb_rewind_impossible(QDB_OUTDATED_COPY_WHY, LSN_FORMAT_ARGS(copy));
 	return end;
 }
 

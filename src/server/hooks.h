@@ -70,6 +70,9 @@ typedef enum QdbLayer
 	/* Holds a login back before the session reads a table.  In redo, it only observes. */
 	QDB_LAYER_SHORT_FILES,
 
+	/* Waits for a restartpoint when all others have seen the checkpoint record. */
+	QDB_LAYER_DATABASE_COPY,
+
 	/* Only observes checkpoint records. */
 	QDB_LAYER_PAGE_IMAGES,
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/wal/database_copy.h"
 #include "core/wal/rewind.h"
 #include "core/state/state.h"
 #include "fixture.h"
@@ -74,10 +75,35 @@ segments_change_as_their_sizes_say(void)
 	CHECK(qdb_rewind_segment(&view, 8).whole);
 }
 
+/*
+ * Database 5 is copied at LSN 100.  Then come: c, a checkpoint that began later; e, one that began earlier; f, a forced
+ * commit; and digits, which are changes of those databases.
+ */
+static bool
+is_outdated(bool is_move, const char *records)
+{
+	QdbDatabaseCopy copy = {.lsn = 100,.source = 5,.is_move = is_move};
+
+	for (const char *r = records; *r != '\0'; r++)
+		(void) qdb_advance_copy(&copy, &(QdbCopyEvent) {*r == 'c' ? 150 : *r == 'e' ? 50 : 0, *r == 'f',
+								*r <= '9' ? *r - '0' : 0});
+	return copy.stage == QDB_COPY_OUTDATED;
+}
+
+static void
+a_committed_copy_is_outdated_when_its_source_changes(void)
+{
+	CHECK(is_outdated(false, "cf5") && is_outdated(false, "efc6f65c"));
+	CHECK(!is_outdated(false, "cf6cf") && !is_outdated(false, "c5") && !is_outdated(false, "ef5"));
+	CHECK(is_outdated(true, "cf"));
+	CHECK(!is_outdated(true, "fc5") && !is_outdated(true, "ef"));
+}
+
 static const Test tests[] = {
 	TEST(fork_is_the_end_of_the_common_history),
 	TEST(replay_starts_before_what_either_side_needs),
 	TEST(segments_change_as_their_sizes_say),
+	TEST(a_committed_copy_is_outdated_when_its_source_changes),
 };
 
 int
