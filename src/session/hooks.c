@@ -16,6 +16,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
+#include "commands/tablecmds.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
@@ -186,6 +187,20 @@ on_transaction(XactEvent event, void *arg)
 }
 
 /*
+ * PostgreSQL would empty and drop temporary tables after the last callback.  It can wait for a lock there, which must
+ * neither ignore a cancel request nor follow the announcement of the commit.  Without the flag, it finds no more work.
+ */
+static void
+run_on_commit_actions(void)
+{
+	/* Citus may just have committed on a worker. */
+	if (callbacks != NULL)
+		qdb_hold_signals();
+	PreCommit_on_commit_actions();
+	MyXactFlags &= ~XACT_FLAGS_ACCESSEDTEMPNAMESPACE;
+}
+
+/*
  * Runs after the callbacks of all other libraries.  Citus prepares on its workers in its callback, which
  * must remain cancelable, and only there assigns the xid of its decision.
  */
@@ -203,6 +218,8 @@ before_commit_record(XactEvent event, void *arg)
 		commit_began_us = qdb_now_us();
 		qdb_check_commit();
 	}
+	if (event == XACT_EVENT_PRE_COMMIT)
+		run_on_commit_actions();
 	/* Later steps can still assign an xid (NOTIFY), so always hold. */
 	qdb_hold_signals();
 	if (event == XACT_EVENT_PRE_COMMIT)

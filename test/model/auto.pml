@@ -23,7 +23,7 @@
  *	NO_RAISE			a read on a replica does not raise the router's position
  *	NO_STRICT_RAISE		a strict one does not
  *	NO_WAIT				the primary does not wait for the commits that a replica has shown
- *	CANCELLED_WAIT		a wait that was cancelled counts as done
+ *	CANCELLED_WAIT		a wait that was cancelled or has timed out counts as done
  *	LOST_WAIT			so does one whose link was lost
  *	NO_HISTORY			the next primary does not check what the session has read
  *	NO_PRIMARY			a session reads on a replica before the next primary has checked that
@@ -134,7 +134,7 @@ inline report_position(s)
 #define ME			(1 << _pid)
 #define MAY_BEGIN	(writer_stage[_pid] == idle && (_pid == 0 || writer_stage[_pid - 1] != idle))
 
-/* COMMIT PREPARED takes the same steps. */
+/* COMMIT PREPARED takes the same steps.  A backend that still waits for a lock has not come this far. */
 inline insert_commit(released)
 {
 	append((wal[LSN(wal_end)] | ME) & ~released);
@@ -426,7 +426,7 @@ end:
 #endif
 	   }
 
-	/* A cancel request ends the wait. */
+	/* A cancel request or statement_timeout ends the wait. */
 	:: atomic { stage[S] == sent && HAS_LINK && HIDES_COMMIT && !BLOCK_IS(away) ->
 #ifndef CANCELLED_WAIT
 		told = 0;

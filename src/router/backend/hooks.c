@@ -60,6 +60,13 @@ static bool has_receipt = false;
 static struct sigaction next_quit;
 
 static void
+check_canceled(void)
+{
+	qdb_check_kept_cancel();
+	qdb_check_missed_commits();
+}
+
+static void
 post_analyze(QDB_POST_ANALYZE_PARAMS)
 {
 	const Oid  *types = NULL;
@@ -71,7 +78,7 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 	/* A Parse message executes nothing, but must not succeed in a lost transaction either. */
 	if (query->utilityStmt == NULL || !IsA(query->utilityStmt, TransactionStmt))
 	{
-		qdb_check_kept_cancel();
+		check_canceled();
 		qdb_check_lost_transaction();
 	}
 	qdb_supply_for_query(query);
@@ -81,7 +88,7 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
-	qdb_check_kept_cancel();
+	check_canceled();
 	qdb_check_lost_transaction();
 	if (qdb_is_reader)
 		qdb_check_reader_query(query->plannedstmt);
@@ -241,7 +248,7 @@ before_utility(const Node *node, bool top_level)
 		return;
 	}
 	if (command == NULL)
-		qdb_check_kept_cancel();
+		check_canceled();
 	qdb_check_lost_transaction();
 	qdb_become_busy();
 	qdb_forbid_resend_now();
@@ -349,6 +356,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
+	qdb_check_missed_commits();
 	qdb_check_lost_transaction();
 	if (qdb_is_reader)
 		qdb_check_reader_function(object_id);

@@ -83,7 +83,7 @@ log_exclusive_locks(void)
 }
 
 /*
- * Sessions wait for this commit while they hold locks, so this follows the callbacks that can wait for locks or other
+ * Sessions wait for this commit while they hold locks, so this follows the steps that can wait for tables or other
  * servers.  Reading the insert position would take a contended spinlock, and any earlier position is safe.
  */
 static void
@@ -144,7 +144,11 @@ qdb_last_unconfirmed_commit(void)
 	return end;
 }
 
-/* A transaction of another database counts too, because it can have changed a shared catalog. */
+/*
+ * A transaction of another database counts too, because it can have changed a shared catalog.  One that waits for a
+ * lock does not: PostgreSQL takes none from the insertion of a commit record until that commit is visible.  The caller
+ * may hold that lock, and the deadlock detector does not know of the caller's wait.
+ */
 bool
 qdb_hides_commit_before(XLogRecPtr position)
 {
@@ -152,7 +156,7 @@ qdb_hides_commit_before(XLogRecPtr position)
 	{
 		XLogRecPtr	lsn = pg_atomic_read_u64(&commits->committing[i]);
 
-		if (lsn != InvalidXLogRecPtr && lsn < position)
+		if (lsn != InvalidXLogRecPtr && lsn < position && ProcGlobal->allProcs[i].waitLock == NULL)
 			return true;
 	}
 	return false;

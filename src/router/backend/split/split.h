@@ -49,6 +49,9 @@ extern bool qdb_session_splits;
 extern void qdb_accept_split(void);
 extern void qdb_split_after_utility(NodeTag kind);
 
+/* Called before anything is read.  Raises an error if a cancel request or a timeout has ended the wait for commits. */
+extern void qdb_check_missed_commits(void);
+
 /* Called at the end of each request. */
 extern void qdb_report_split(char status);
 

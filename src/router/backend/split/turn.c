@@ -16,6 +16,7 @@
 #include "parser/parser.h"
 #include "server/client.h"
 #include "storage/lmgr.h"
+#include "storage/proc.h"
 #include "tcop/utility.h"
 #include "utils/backend_status.h"
 #include "utils/inval.h"
@@ -35,6 +36,8 @@
 
 bool		qdb_session_splits = false;
 
+static const QdbNote nowhere = {.kind = QDB_NOTE_POSITION};
+
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;
 static TimeLineID floor_timeline = 0;
 static bool misses_floor = false;	/* the wait for it was canceled */
@@ -42,6 +45,10 @@ static int64 has_readers_until_us = 0;
 static bool shows_command = false;	/* replicas must replay all WAL of this
 									 * request */
 static bool has_napped = false; /* in this turn */
+
+/* A wait for the commits before this position has ended early, by a timeout or a cancel request. */
+static XLogRecPtr missed_lsn = InvalidXLogRecPtr;
+static bool has_timed_out = false;
 
 /* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
 static void
@@ -155,14 +162,48 @@ lock_again(const QdbReading *reading)
 	return true;
 }
 
-/* After a cancel request, the next statement fails before it reads, and the router sends the position again. */
+/* After a cancel request or a timeout, statements fail before they read, and the router sends the position again. */
 static void
 await_commits(QdbCommitEnd shown)
 {
+	int64		deadline_us = StatementTimeout > 0 ? qdb_now_us() + StatementTimeout * INT64CONST(1000) : PG_INT64_MAX;
+
+	missed_lsn = InvalidXLogRecPtr;
 	if (shown.timeline != GetWALInsertionTimeLine())
 		return;
-	while (qdb_hides_commit_before(shown.lsn) && !qdb_has_kept_cancel())
+	while (qdb_hides_commit_before(shown.lsn))
+	{
+		has_timed_out = qdb_now_us() >= deadline_us;
+		if (has_timed_out || qdb_has_kept_cancel())
+		{
+			missed_lsn = shown.lsn;
+			return;
+		}
 		nap();
+	}
+}
+
+/* This outlasts the request, because the router may already have sent the next one of a pipeline. */
+void
+qdb_check_missed_commits(void)
+{
+	if (missed_lsn == InvalidXLogRecPtr || qdb_in_router_work)
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_QUERY_CANCELED),
+			 has_timed_out ? errmsg("canceling statement due to statement timeout") :
+			 errmsg("canceling statement due to user request"),
+			 errdetail("The session was waiting for a commit that a replica has already shown.")));
+}
+
+/* A request such as BEGIN succeeds all the same, so the router needs to be told. */
+static void
+report_missed_commits(void)
+{
+	if (qdb_hides_commit_before(missed_lsn))
+		qdb_put_note(NULL, &nowhere);
+	else
+		missed_lsn = InvalidXLogRecPtr;
 }
 
 static void
@@ -258,8 +299,6 @@ send_position(XLogRecPtr lsn)
 void
 qdb_accept_split(void)
 {
-	static const QdbNote nowhere = {.kind = QDB_NOTE_POSITION};
-
 	if (!qdb_session_splits)
 		return;
 	qdb_expect_turns(take_turn);
@@ -306,6 +345,8 @@ qdb_report_split(char status)
 		qdb_report_reading(status, floor_timeline);
 	else
 		report_position();
+	if (missed_lsn != InvalidXLogRecPtr)
+		report_missed_commits();
 
 	/* The router believes that we have its floor, so we vouch for no further response until it sends another. */
 	if (misses_floor)

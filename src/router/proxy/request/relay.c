@@ -306,6 +306,9 @@ handle_note(QdbSession *session, QdbBytes body)
 			qdb_take_parting_note(session, &note.parting, body);
 			break;
 		case QDB_NOTE_POSITION:
+			/* A primary without a position has given up its wait for commits. */
+			if (note.position.timeline == 0 && session->split != NULL)
+				session->split->shown = (QdbCommitEnd) {0};
 			qdb_take_position_note(session, note.position);
 			break;
 		case QDB_NOTE_READING:
