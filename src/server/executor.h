@@ -26,9 +26,11 @@
 #if PG_VERSION_NUM >= 190000
 #define QDB_PLANNER_PARAMS	Query *query, const char *text, int options, ParamListInfo params, struct ExplainState *explain
 #define QDB_PLANNER_ARGS	query, text, options, params, explain
+#define QDB_PLANNER_ARGS_OF(query, text, options, params)	query, text, options, params, NULL
 #else
 #define QDB_PLANNER_PARAMS	Query *query, const char *text, int options, ParamListInfo params
 #define QDB_PLANNER_ARGS	query, text, options, params
+#define QDB_PLANNER_ARGS_OF(query, text, options, params)	query, text, options, params
 #endif
 
 #if PG_VERSION_NUM >= 190000

@@ -45,6 +45,9 @@ typedef enum QdbLayer
 
 	/* The fence.  What it refuses must reach neither Citus nor the window. */
 	QDB_LAYER_SESSION,
+
+	/* Copies a query before Citus can change it. */
+	QDB_LAYER_INDEXES,
 	QDB_LAYER_SLEEP,
 	QDB_LAYER_NONTRANSACTIONAL,
 	QDB_LAYER_CITUS,

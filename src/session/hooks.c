@@ -6,6 +6,7 @@
  *
  * On a server that is no member the hooks only refuse writes while it joins, and in
  * sessions that have asked for a replica, and reads whose consistency is unknown.
+ * The rule of indexes.c applies to any standby.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,12 +18,14 @@
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
 #include "commands/tablecmds.h"
+#include "commands/trigger.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/walsender.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -412,13 +415,17 @@ leave_query(Nesting nesting, bool failed)
 
 /* The pruning of partitions can already call functions. */
 static void
-start_query(QueryDesc *query, int eflags)
+start_query(QueryDesc *query, int eflags, bool plans_again)
 {
 	const Nesting nesting = enter_query(query->snapshot);
 
 	PG_TRY();
 	{
+		MemoryContext plan_context = plans_again ? qdb_plan_for_snapshot(query, eflags) : NULL;
+
 		prev_executor_start(query, eflags);
+		if (plan_context != NULL)
+			MemoryContextSetParent(plan_context, query->estate->es_query_cxt);
 	}
 	PG_CATCH();
 	{
@@ -427,6 +434,38 @@ start_query(QueryDesc *query, int eflags)
 	}
 	PG_END_TRY();
 	leave_query(nesting, false);
+}
+
+/* The executor locks the indexes of a cached plan only now, and can wait there until a REINDEX has been replayed. */
+static bool
+start_if_indexes_fit(QueryDesc *query, int eflags)
+{
+	if (!qdb_indexes_fit(query))
+		return false;
+	start_query(query, eflags, false);
+	if (qdb_indexes_fit(query))
+		return true;
+
+	/* ExecutorFinish would also run the writes of a WITH clause. */
+	query->estate->es_finished = true;
+	if ((query->estate->es_top_eflags & (EXEC_FLAG_SKIP_TRIGGERS | EXEC_FLAG_EXPLAIN_ONLY)) == 0)
+		AfterTriggerEndQuery(query->estate);
+	standard_ExecutorEnd(query);
+	return false;
+}
+
+/* If it can, the query takes a snapshot that the new index fits, because it might otherwise scan a whole table. */
+static void
+start_with_other_indexes(QdbGate gate, QueryDesc *query, int eflags)
+{
+	if (has_own_snapshot(query) && !IsolationUsesXactSnapshot())
+	{
+		(void) give_snapshot_back(query);
+		renew_snapshot(query, true);
+		if (gate != QDB_GATE_INERT)
+			finish_read(gate, is_strict_on_standby(gate), InvalidXLogRecPtr);
+	}
+	start_query(query, eflags, true);
 }
 
 static void
@@ -450,10 +489,15 @@ executor_start(QueryDesc *query, int eflags)
 	}
 	lift_read_only();
 	qdb_enforce_route();
-	if (plain)
+	if (qdb_must_check_indexes(query))
+	{
+		if (!start_if_indexes_fit(query, eflags))
+			start_with_other_indexes(gate, query, eflags);
+	}
+	else if (plain)
 		prev_executor_start(query, eflags);
 	else
-		start_query(query, eflags);
+		start_query(query, eflags, false);
 	if (qdb_watches_catalog && depth == 0)
 		qdb_watch_query(query->estate->es_query_cxt);
 }
@@ -473,6 +517,7 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	{
 		leave_query(nesting, true);
 		qdb_explain_refusal(qdb_check_gate(), old_context);
+		qdb_explain_missing_value(query->snapshot, old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -695,6 +740,7 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	{
 		qdb_enclosing_command = outer_command;
 		qdb_explain_refusal(gate, old_context);
+		qdb_explain_missing_value(ActiveSnapshotSet() ? GetActiveSnapshot() : InvalidSnapshot, old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -705,6 +751,13 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		qdb_reset_copied_sequences(parsetree);
 	if (imports)
 		qdb_note_imported_snapshot();
+
+	/*
+	 * A plan that was made after the promotion cannot be checked against a
+	 * snapshot from before it.
+	 */
+	if (imports && GetTransactionSnapshot()->takenDuringRecovery && !TransactionStartedDuringRecovery())
+		ResetPlanCache();
 	if (gate == QDB_GATE_STANDBY && IsolationUsesXactSnapshot())
 		qdb_note_replay();
 	if (qdb_watches_catalog && context == PROCESS_UTILITY_TOPLEVEL)
@@ -785,6 +838,7 @@ qdb_install_hooks(void)
 	qdb_watch_objects();
 	qdb_watch_handlers();
 	qdb_watch_first_snapshot();
+	qdb_watch_indexes();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
 	qdb_register_last_callback(before_commit_record);
 }

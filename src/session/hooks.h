@@ -66,6 +66,15 @@ pg_noreturn extern void qdb_refuse_closed(void);
 /* first_snapshot.c */
 extern void qdb_watch_first_snapshot(void);
 
+/* indexes.c: only a query that must be checked may be passed to the two functions after that test. */
+extern void qdb_watch_indexes(void);
+extern bool qdb_must_check_indexes(const QueryDesc *query);
+extern bool qdb_indexes_fit(const QueryDesc *query);
+
+/* Replaces the plan, and returns the new memory context that has it. */
+extern MemoryContext qdb_plan_for_snapshot(QueryDesc *query, int eflags);
+extern void qdb_explain_missing_value(Snapshot snapshot, MemoryContext context);
+
 /* lock_wait.c */
 extern void qdb_watch_lock_waits(void);
 extern void qdb_schedule_lock_checks(bool settings_change);

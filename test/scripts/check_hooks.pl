@@ -148,6 +148,9 @@ my $pg_config = $ENV{PG_CONFIG} || output_of('scripts/pg_config.sh');
 my @hooks = hooks_of_server(join "\n", values %{ code_below(output_of($pg_config, '--includedir-server')) });
 die 'found only ' . @hooks . " hooks in the server's headers" if @hooks < 25;
 
+# PostgreSQL 19 has replaced the first with the second, and the source names both.
+push @hooks, qw(get_relation_info_hook build_simple_rel_hook);
+
 # The programs in src/bin and src/operator do not run in the server.
 my $library = code_below('src');
 delete @$library{ grep { m{^(?:bin|operator)/} } keys %$library };
