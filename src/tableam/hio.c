@@ -268,7 +268,7 @@ qdb_get_last_buffer(Relation rel, Size row_len)
 }
 
 /*
- * Returns a locked page with room for the row and one new entry.  With another
+ * Returns a locked page with room for the row and its new entries.  With another
  * buffer (pinned, not locked) that is locked, too, in the order of block
  * numbers.  Pages of the visibility map that may have to be changed are pinned.
  */

@@ -156,16 +156,16 @@ count_zero_entries(Page page)
 	return n;
 }
 
-static bool
-has_free_entry(Page page)
+static int
+count_free_entries(Page page)
 {
 	uint16		refs[QDB_REFS];
+	int			n = 0;
 
 	qdb_page_refs(page, refs);
 	for (int i = 1; i <= QdbPageSpecial(page)->cap; i++)
-		if (refs[i] == 0)
-			return true;
-	return false;
+		n += refs[i] == 0;
+	return n;
 }
 
 /*
@@ -189,6 +189,7 @@ qdb_page_room(Page page)
 	Size		gap;
 	Size		keep;
 	int			zero;
+	int			beyond_cap;
 
 	if (PageIsNew(page))
 		return QDB_MAX_ROW;
@@ -201,7 +202,8 @@ qdb_page_room(Page page)
 
 	gap = QdbPageGap(page);
 	zero = count_zero_entries(page);
-	if (zero == 0 && QdbPageSpecial(page)->cap >= QDB_MAX_CAP && !has_free_entry(page))
+	beyond_cap = QdbPageSpecial(page)->cap + QDB_NEW_ROW_ENTRIES - QDB_MAX_CAP;
+	if (zero < beyond_cap && count_free_entries(page) < beyond_cap)
 		return 0;
 	keep = QDB_ROOM_KEPT;
 	keep -= Min(zero, 3) * sizeof(QdbXact);

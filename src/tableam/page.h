@@ -53,6 +53,7 @@ typedef struct QdbSpecial
 #define QDB_MAX_CAP				254
 #define QDB_REFS				256 /* numbers of entries that a byte has */
 #define QDB_FIRST_CAP			4
+#define QDB_NEW_ROW_ENTRIES		2	/* its inserter, and an inherited lock */
 #define QDB_RESERVE				32	/* bytes or entries kept for changes */
 
 typedef struct QdbXact
@@ -211,7 +212,8 @@ QdbPageClearlyHasRoom(Page page, Size len)
 {
 	const PageHeaderData *header = (PageHeader) page;
 
-	return header->pd_lower + len + QDB_ROOM_KEPT <= header->pd_upper && QdbPageSpecial(page)->cap < QDB_MAX_CAP &&
+	return header->pd_lower + len + QDB_ROOM_KEPT <= header->pd_upper &&
+		QdbPageSpecial(page)->cap + QDB_NEW_ROW_ENTRIES <= QDB_MAX_CAP &&
 		header->pd_lower < SizeOfPageHeaderData + QDB_MAX_OFFSETS * sizeof(ItemIdData);
 }
 
