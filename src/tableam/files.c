@@ -6,10 +6,10 @@
  * Tools such as pg_repack rebuild a table using default_table_access_method,
  * and then swap the files in pg_class but not the access methods.  Heap would
  * interpret our pages as its own, and return garbage or crash.  If a
- * transaction has modified a table's pg_class row, we therefore check the
- * first page of the table's file, and raise an error if it belongs to the
+ * transaction has given a table another file or access method, we therefore
+ * check the first page of that file, and raise an error if it belongs to the
  * other access method.  The check runs before the next query, and at the
- * latest before commit.
+ * latest before commit.  It opens no table in a database that has none of ours.
  *
  * Extensions that access their own tables with heap functions need heap
  * tables.  Tables created by an extension script therefore use heap unless the
@@ -19,15 +19,20 @@
  */
 #include "tableam/internal.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
 #include "commands/defrem.h"
 #include "storage/bufmgr.h"
+#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
 #include "server/hooks.h"
@@ -62,13 +67,84 @@ note_change(Datum arg, Oid relid)
 	MemoryContextSwitchTo(old);
 }
 
-/* Is this a heap or quantadb table whose pg_class row this transaction wrote? */
 static bool
-is_own_change(Oid relid)
+is_our_method(Oid am)
+{
+	HeapTuple	tuple = SearchSysCache1(AMOID, ObjectIdGetDatum(am));
+	bool		ours = false;
+
+	if (HeapTupleIsValid(tuple))
+	{
+		ours = GetTableAmRoutine(((Form_pg_am) GETSTRUCT(tuple))->amhandler) == qdb_table_routine();
+		ReleaseSysCache(tuple);
+	}
+	return ours;
+}
+
+/*
+ * Does a table depend on our access method?  Dropped tables count, because a
+ * tool drops the other table after it has swapped their files.
+ */
+static bool
+database_has_our_tables(void)
+{
+	Relation	catalog = table_open(DependRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	bool		found = false;
+
+	ScanKeyInit(&key, Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(AccessMethodRelationId));
+	scan = systable_beginscan(catalog, DependReferenceIndexId, true, SnapshotAny, 1, &key);
+	while (!found && HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_depend form = (Form_pg_depend) GETSTRUCT(tuple);
+
+		found = form->classid == RelationRelationId && is_our_method(form->refobjid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
+/* Did the table have this file and access method before this transaction? */
+static bool
+keeps_file(const FormData_pg_class *now)
+{
+	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
+	Snapshot	before = RegisterSnapshot(GetCatalogSnapshot(RelationRelationId));
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	bool		keeps = false;
+
+	/* Registering has made a copy, which now sees none of our commands. */
+	before->curcid = FirstCommandId;
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(now->oid));
+	scan = systable_beginscan(catalog, ClassOidIndexId, true, before, 1, &key);
+	tuple = systable_getnext(scan);
+	if (HeapTupleIsValid(tuple))
+	{
+		Form_pg_class old = (Form_pg_class) GETSTRUCT(tuple);
+
+		keeps = old->relfilenode == now->relfilenode && old->reltablespace == now->reltablespace &&
+			old->relam == now->relam;
+	}
+	systable_endscan(scan);
+	UnregisterSnapshot(before);
+	table_close(catalog, AccessShareLock);
+	return keeps;
+}
+
+/* Can this transaction have given this table a file of the other access method? */
+static bool
+needs_check(Oid relid)
 {
 	HeapTuple	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(relid));
 	Form_pg_class form;
 	bool		own;
+	bool		needs;
 
 	if (!HeapTupleIsValid(tuple))
 		return false;
@@ -76,8 +152,10 @@ is_own_change(Oid relid)
 	own = (form->relkind == RELKIND_RELATION || form->relkind == RELKIND_MATVIEW) &&
 		form->relfilenode != 0 &&
 		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data));
+	needs = own && (form->relam == HEAP_TABLE_AM_OID ? database_has_our_tables() : is_our_method(form->relam)) &&
+		!keeps_file(form);
 	ReleaseSysCache(tuple);
-	return own;
+	return needs;
 }
 
 /* Heap pages have no special space, while ours always do. */
@@ -118,7 +196,7 @@ check_changes(void)
 		Relation	rel;
 
 		changed = list_delete_last(changed);
-		if (!is_own_change(relid))
+		if (!needs_check(relid))
 			continue;
 		rel = RelationIdGetRelation(relid);
 		if (!RelationIsValid(rel))
@@ -149,16 +227,7 @@ executor_start(QueryDesc *query, int eflags)
 static bool
 is_default(void)
 {
-	Oid			am = get_table_am_oid(default_table_access_method, true);
-	HeapTuple	tuple = SearchSysCache1(AMOID, ObjectIdGetDatum(am));
-	bool		ours = false;
-
-	if (HeapTupleIsValid(tuple))
-	{
-		ours = GetTableAmRoutine(((Form_pg_am) GETSTRUCT(tuple))->amhandler) == qdb_table_routine();
-		ReleaseSysCache(tuple);
-	}
-	return ours;
+	return is_our_method(get_table_am_oid(default_table_access_method, true));
 }
 
 static void
