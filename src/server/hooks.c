@@ -67,6 +67,8 @@ DEFINE_WRAP(qdb_wrap_executor_run, ExecutorRun_hook_type, &ExecutorRun_hook, sta
 DEFINE_WRAP(qdb_wrap_utility, ProcessUtility_hook_type, &ProcessUtility_hook, standard_ProcessUtility);
 DEFINE_WRAP(qdb_wrap_planner, planner_hook_type, &planner_hook, standard_planner);
 DEFINE_WRAP(qdb_wrap_object_access, object_access_hook_type, &object_access_hook, NULL);
+DEFINE_WRAP(qdb_wrap_function_lookup, needs_fmgr_hook_type, &needs_fmgr_hook, NULL);
+DEFINE_WRAP(qdb_wrap_function_call, fmgr_hook_type, &fmgr_hook, NULL);
 DEFINE_WRAP(qdb_wrap_login, ClientAuthentication_hook_type, &ClientAuthentication_hook, NULL);
 DEFINE_WRAP(qdb_wrap_log, emit_log_hook_type, &emit_log_hook, NULL);
 

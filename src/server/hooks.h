@@ -17,6 +17,7 @@
 #include "access/xlog_internal.h"
 #include "catalog/objectaccess.h"
 #include "executor/executor.h"
+#include "fmgr.h"
 #include "libpq/auth.h"
 #include "libpq/libpq.h"
 #include "optimizer/planner.h"
@@ -103,6 +104,8 @@ extern void qdb_wrap_planner(QdbLayer layer, planner_hook_type own, planner_hook
 
 /* These can set *next to NULL. */
 extern void qdb_wrap_object_access(QdbLayer layer, object_access_hook_type own, object_access_hook_type *next);
+extern void qdb_wrap_function_lookup(QdbLayer layer, needs_fmgr_hook_type own, needs_fmgr_hook_type *next);
+extern void qdb_wrap_function_call(QdbLayer layer, fmgr_hook_type own, fmgr_hook_type *next);
 extern void qdb_wrap_login(QdbLayer layer, ClientAuthentication_hook_type own, ClientAuthentication_hook_type *next);
 extern void qdb_wrap_log(QdbLayer layer, emit_log_hook_type own, emit_log_hook_type *next);
 

@@ -17,4 +17,7 @@ extern const TableAmRoutine *qdb_table_routine(void);
 /* files.c: refuses files of another access method, and gives extensions heap. */
 extern void qdb_watch_files(void);
 
+/* heap_readers.c: refuses functions that would take our pages for heap's. */
+extern void qdb_watch_heap_readers(void);
+
 #endif							/* QDB_TABLEAM_INSPECT_H */

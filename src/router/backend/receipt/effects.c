@@ -33,6 +33,7 @@
 
 #include "core/router/libraries.h"
 #include "server/executor.h"
+#include "server/hooks.h"
 
 static needs_fmgr_hook_type next_needs_call;
 static fmgr_hook_type next_call;
@@ -308,9 +309,7 @@ qdb_check_utility_effects(const Node *node)
 void
 qdb_watch_effects(void)
 {
-	next_needs_call = needs_fmgr_hook;
-	next_call = fmgr_hook;
-	needs_fmgr_hook = needs_call;
-	fmgr_hook = on_call;
+	qdb_wrap_function_lookup(QDB_LAYER_ROUTED_SESSION, needs_call, &next_needs_call);
+	qdb_wrap_function_call(QDB_LAYER_ROUTED_SESSION, on_call, &next_call);
 	CacheRegisterSyscacheCallback(FOREIGNTABLEREL, forget_foreign_tables, (Datum) 0);
 }
