@@ -47,7 +47,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (prev_object_access)
 		prev_object_access(access, class_id, object_id, sub_id, arg);
 	if (access != OAT_FUNCTION_EXECUTE)
+	{
 		qdb_guard_extension(access, class_id, object_id);
+		qdb_guard_roles(access, class_id, object_id);
+	}
 	if (access != OAT_FUNCTION_EXECUTE || class_id != ProcedureRelationId || IsParallelWorker())
 		return;
 	qdb_enforce_route();
