@@ -190,8 +190,9 @@ on_transaction(XactEvent event, void *arg)
 }
 
 /*
- * PostgreSQL would empty and drop temporary tables after the last callback.  It can wait for a lock there, which must
- * neither ignore a cancel request nor follow the announcement of the commit.  Without the flag, it finds no more work.
+ * PostgreSQL would empty and drop temporary tables after the last callback (postgres.md 148).  It can wait for a lock
+ * there, which must neither ignore a cancel request nor follow the announcement of the commit.  Without the flag, it
+ * finds no more work.
  */
 static void
 run_on_commit_actions(void)

@@ -4,7 +4,7 @@
  *		Keep a query on a standby from using an index that lacks rows of its snapshot.
  *
  * The primary builds an index without the row versions that its own snapshots no longer need, and stops maintaining one
- * when its own transactions no longer use it.  It knows nothing of those on a standby (postgres.md 146).  So an index
+ * when its own transactions no longer use it.  It knows nothing of those on a standby (postgres.md 147).  So an index
  * fits a snapshot there only if the snapshot sees its current rows in pg_index and pg_class, and if it is still valid
  * after the snapshot was taken.  That holds for any access method.
  *
