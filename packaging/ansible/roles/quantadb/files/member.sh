@@ -10,6 +10,9 @@ unset "${!PG@}"
 umask 022
 cd /
 
+# Ansible provides a terminal, at which nobody would answer a question or leave a pager.
+exec </dev/null
+
 die() { echo "$*" >&2; exit 1; }
 
 # shellcheck source=/dev/null
@@ -38,7 +41,7 @@ has_pending() { [ "$(ask 'SELECT bool_or(pending_restart) FROM pg_settings')" = 
 status() { curl -sf --noproxy '*' -m 10 http://127.0.0.1:8432/cluster/status | jq -er "$@"; }
 
 # The command would wait for ever for a store that does not answer.
-list_backups() { as_postgres timeout "$timeout" "$bin/quantadb-backup" list </dev/null; }
+list_backups() { as_postgres timeout "$timeout" "$bin/quantadb-backup" list; }
 
 # Has a package replaced the library since the server started?
 runs_old_library() {

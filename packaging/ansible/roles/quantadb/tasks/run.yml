@@ -24,12 +24,11 @@
 
 - name: Upgrade one member at a time, and the primary last
   ansible.builtin.include_tasks: upgrade.yml
-  loop: "{{ quantadb_due | reject('in', quantadb_last) | list + quantadb_due | select('in', quantadb_last) | list }}"
+  loop: "{{ quantadb_due | reject('eq', quantadb_primary) | list + quantadb_due | select('eq', quantadb_primary) | list }}"
   loop_control:
     loop_var: quantadb_turn
   vars:
     quantadb_due: "{{ quantadb_outdated | select('in', ansible_play_batch) | list }}"
-    quantadb_last: "{{ hostvars[ansible_play_batch[0]].quantadb_state.stdout | regex_findall('primary: ([^ \r\n]+)') }}"
 
 # A single task would go on with the next machine after a failure.
 - name: Restart the members whose settings need it
@@ -68,5 +67,5 @@
 
 - name: Work on the primary
   ansible.builtin.import_tasks: primary.yml
-  delegate_to: "{{ quantadb_state.stdout | default('') | regex_findall('primary: ([^ \r\n]+)') | join or inventory_hostname }}"
+  delegate_to: "{{ quantadb_primary or inventory_hostname }}"
   run_once: true  # noqa: run-once

@@ -40,3 +40,8 @@ quantadb_outdated: "{{ quantadb_findings | selectattr('outdated') | map(attribut
 quantadb_etc: /etc/postgresql/{{ quantadb_own.major }}/main
 quantadb_package: postgresql-{{ quantadb_own.major }}-quantadb={{ quantadb_version }}
 quantadb_member: member.sh {{ quantadb_own.major }} {{ quantadb_timeout | int }}
+
+# All machines take the answer of the same one.  A script has a terminal, so its lines end with CRLF.
+quantadb_primary: >-
+  {{ hostvars[ansible_play_batch[0]].quantadb_state.stdout | default('')
+     | regex_findall('primary: ([A-Za-z0-9_.-]+)') | join }}
