@@ -101,9 +101,20 @@ may_discard() {	# list of system identifiers
 	[ -n "$identifier" ] && [ -e "$etc/postgresql.conf" ] && [[ " ${1//[^0-9]/ } " == *" $identifier "* ]]
 }
 
+# Prints the other addresses that are in the subnet of the first.  iproute2 may not be installed yet.
+in_subnet() {	# address, addresses...
+	perl -MSocket=AF_INET,inet_pton,inet_ntoa -le '
+		my ($address, @others) = map { inet_pton(AF_INET, $_) // "" } @ARGV;
+		my @routes = map { [ map { pack("L", hex) } (split)[ 1, 2, 7 ] ] } grep { !/^Iface/ } <STDIN>;
+		my ($mask) = reverse sort map { $_->[2] }
+			grep { $_->[1] eq "\0" x 4 && ($address & $_->[2]) eq $_->[0] } @routes;
+		print inet_ntoa($_) for grep { $mask && $_ && $_ ne $address && ($_ & $mask) eq ($address & $mask) } @others
+		' "$@" </proc/net/route
+}
+
 step_survey() {	# machine, name of the cluster, version, system identifiers, address
 	local problem id='' installed others volume outdated=false formed=false python=false
-	local keepalived=/etc/keepalived/keepalived.conf
+	local keepalived=/etc/keepalived/keepalived.conf address='' peers='' addresses
 	problem=$(obstacle "$2")
 	installed=$(dpkg-query -W -f '${Version}' "postgresql-$major-quantadb" 2>/dev/null) || true
 	if [ -z "$problem" ] && is_member; then
@@ -123,11 +134,18 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 	[ -z "$volume" ] || problem="has not mounted $volume, which may have data. Mount it, or remove it from /etc/fstab."
 	if [ -n "$5" ] && [ -s $keepalived ] && ! grep -q quantadb.conf $keepalived; then
 		problem="uses keepalived for something else. Remove $keepalived, or unset quantadb_address."
+	elif [ -n "$5" ]; then
+		read -ra addresses <<<"$(hostname -I)"
+		address=$(in_subnet "$5" "${addresses[@]}" | sed -n 1p)
+		[ -n "$address" ] || problem="has no address of its own in the subnet of quantadb_address, $5."
+		IFS=, read -ra addresses <<<"$(grep -soP '^[$]PEERS=\K.*' $keepalived)"
+		peers=$(in_subnet "$5" "${addresses[@]}" | sed 's/.*/"&"/' | paste -sd,)
 	fi
 	if [ -e "$formed_file" ] && [ -e "$etc/postgresql.conf" ] && [ -z "$(obstacle "$2")" ]; then formed=true; fi
 	! python3 -c 'import apt_pkg' 2>/dev/null || python=true
 	printf '{"name": "%s", "release": "%s", "major": "%s", "python": %s, ' "$1" "$release" "$major" $python
 	printf '"cluster_id": "%s", "formed": %s, "outdated": %s, "problem": "%s", ' "$id" $formed $outdated "$problem"
+	printf '"address": "%s", "peers": [%s], ' "$address" "$peers"
 	printf '"layout": "%s"}\n' "$(grep -soP '^# Layout: \K\w+' "$settings")"
 }
 

@@ -45,7 +45,7 @@
       ansible.builtin.script:
         cmd: >-
           address.sh {{ quantadb_own.major }}
-          {{ quantadb_machines | reject('eq', inventory_hostname) | map('extract', quantadb_hosts) | join(',') }}
+          {{ quantadb_peers | reject('eq', quantadb_own.address) | join(',') | quote }}
           ADDRESS={{ quantadb_address }} PRIORITY={{ 200 - quantadb_machines.index(inventory_hostname) }}
           ROUTER_PORT={{ quantadb_settings['quantadb.router_port'] | default(9432) | int }}
           {{ quantadb_address_parameters.items() | map('join', '=') | map('quote') | join(' ') }}
@@ -69,3 +69,7 @@
   ansible.builtin.import_tasks: primary.yml
   delegate_to: "{{ quantadb_primary or inventory_hostname }}"
   run_once: true  # noqa: run-once
+
+- name: Check the address for clients
+  ansible.builtin.import_tasks: holder.yml
+  when: quantadb_address != ''

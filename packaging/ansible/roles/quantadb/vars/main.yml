@@ -14,7 +14,7 @@ quantadb_voters: >-
   {%- endfor -%}
   {{ voters }}
 
-# All machines must agree on this: the voters, and the peers of keepalived.
+# All machines must agree on this: the machines, and the voters among them.
 quantadb_layout: "{{ [quantadb_hosts, quantadb_voters] | to_json(sort_keys=true) | hash('sha1') }}"
 
 quantadb_reserved_settings:
@@ -37,9 +37,16 @@ quantadb_own: "{{ quantadb_survey[inventory_hostname] }}"
 quantadb_findings: "{{ quantadb_survey.values() | list }}"
 quantadb_cluster_ids: "{{ quantadb_findings | map(attribute='cluster_id') | select | unique | list }}"
 quantadb_outdated: "{{ quantadb_findings | selectattr('outdated') | map(attribute='name') | list }}"
+quantadb_silent: "{{ quantadb_machines | reject('in', quantadb_survey) | list }}"
 quantadb_etc: /etc/postgresql/{{ quantadb_own.major }}/main
 quantadb_package: postgresql-{{ quantadb_own.major }}-quantadb={{ quantadb_version }}
 quantadb_member: member.sh {{ quantadb_own.major }} {{ quantadb_timeout | int }}
+
+# The machines' addresses in the subnet of quantadb_address.  Only the lists of the others have that of a silent
+# machine, which would claim the address on its return if they dropped it.
+quantadb_peers: >-
+  {{ (quantadb_findings | map(attribute='address') | select | list
+      + (quantadb_findings | map(attribute='peers') | flatten if quantadb_silent else [])) | unique | sort }}
 
 # All machines take the answer of the same one.  A script has a terminal, so its lines end with CRLF.
 quantadb_primary: >-

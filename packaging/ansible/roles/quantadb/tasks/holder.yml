@@ -1,0 +1,27 @@
+---
+- name: Wait until the address has settled
+  ansible.builtin.script:
+    cmd: settle.sh {{ quantadb_address }} {{ quantadb_timeout | int }}
+  changed_when: false
+
+# The holder can be a machine that --limit leaves out, and such a machine may have no Python.
+- name: List the addresses of every machine
+  ansible.builtin.raw: hostname -I
+  delegate_to: "{{ item }}"
+  loop: "{{ quantadb_survey | list }}"
+  run_once: true  # noqa: run-once
+  changed_when: false
+  register: quantadb_addresses
+
+- name: Require exactly one holder of the address
+  ansible.builtin.fail:
+    msg: >-
+      {% if quantadb_holders %}Several machines hold {{ quantadb_address }}: {{ quantadb_holders | join(', ') }}.
+      Its subnet and the firewalls must pass VRRP (IP protocol 112) between them.{% else %}No machine
+      holds {{ quantadb_address }}. See "journalctl -u keepalived".{% endif %}
+  when: quantadb_holders | length > 1 or quantadb_holders + quantadb_silent == []
+  run_once: true  # noqa: run-once
+  vars:
+    quantadb_holders: >-
+      {{ quantadb_addresses.results | selectattr('stdout', 'search', quantadb_pattern) | map(attribute='item') | list }}
+    quantadb_pattern: (?<![0-9.]){{ quantadb_address | regex_escape }}(?![0-9.])
