@@ -14,36 +14,14 @@ unset TMPDIR http_proxy https_proxy HTTPS_PROXY
 
 # shellcheck source=test/packages/machines.sh
 . "$(dirname "$0")/machines.sh"
+# shellcheck source=test/packages/controller.sh
+. "$(dirname "$0")/controller.sh"
+controller=9
 
-# Every secret contains "hush".
 user="o'brien \"a\" \$HOME" database="the \"shop's\" a=b" password="hush' \"\\ \$(x) é:1"
-output=$directory/output
 
-playbook() { on 9 env -C /srv/ansible ansible-playbook site.yml -e @vars.json -vv --diff "$@" </dev/null; }
-
-succeeds() {	# options of ansible-playbook...
-	playbook "$@" >"$output" 2>&1 || { tail -n 40 "$output" >&2; die "the playbook fails with: $*"; }
-	! grep hush "$output" || die 'the output has a secret'
-}
-
-fails() {	# pattern, options of ansible-playbook...
-	! playbook "${@:2}" >"$output" 2>&1 || die "the playbook succeeds with: ${*:2}"
-	grep -qE -- "$1" "$output" || { tail -n 40 "$output" >&2; die "the playbook does not report \"$1\""; }
-	! grep hush "$output" || die 'the output has a secret'
-}
-
-changes_nothing() { ! grep ' changed=[1-9]' "$output" || die 'the run has changed something'; }
-refuses() { fails "$@"; changes_nothing; }
-expect() { [ "$("${@:2}")" = "$1" ] || die "expected \"$1\" from: ${*:2}"; }
-status() { on "$1" curl -s "localhost:8432/${3:-cluster/status}" | jq -r ".$2"; }
 identifier() { ask "$1" 'SELECT system_identifier FROM pg_control_system()'; }
 started() { ask "$1" 'SELECT pg_postmaster_start_time()'; }
-
-set_variables() {	# JSON is on standard input
-	local all
-	all=$(jq -s add "$directory/vars.json" -)
-	tee "$directory/vars.json" <<<"$all" | on 9 tee /srv/ansible/vars.json >/dev/null
-}
 
 set_accounts() {
 	jq -n --arg user "$user" --arg database "$database" --arg password "$password" \
@@ -69,31 +47,58 @@ fill() {
 
 has_rows() { for n in "$@"; do await "$stored" rows "$n"; done; }
 
-# Tolerate a machine that stalls for two seconds, from the moment at which the cluster exists.
-relax() {
-	# The installation has a time limit of its own.
-	await 1 grep -c 'Write the settings' "$output"
-	await '|' ask 2 "SELECT quantadb_set('failover_timeout', '6s'), quantadb_set('lease_duration', '4s')"
-}
-
-creates_cluster() {	# options of ansible-playbook...
-	local relaxing
-	: >"$output"
-	relax &
-	relaxing=$!
-	succeeds "$@"
-	wait $relaxing
-}
-
 prepare_controller() {
 	base=$base.controller boot 9
-	tar -c -C packaging ansible | on 9 tar -x -C /srv
-	on 9 tee /srv/ansible/quantadb.gpg <"$base/srv/repo/quantadb.gpg" >/dev/null
-	sed -n '/openssl req/,/^ *```/{/```/!p}' docs/deploy/ansible.md | on 9 env -C /srv/ansible sh -e
-	echo '{}' >"$directory/vars.json"
+	copy_example
+	control tee quantadb.gpg <"$base/srv/repo/quantadb.gpg" >/dev/null
+	block 'openssl req' | control sh -e
+}
+
+discard_machine() {	# node
+	kill -KILL "$(cat "$directory/n$1/pid")"
+	await gone sh -c "[ -e '$directory/n$1/pid' ] || echo gone"
+	ip link delete "n$1"
+	ip netns delete "n$1"
+	rm -rf "$directory/n$1"
+}
+
+# A new machine has another Ethernet address, and Ansible waits only 10 s for a connection.
+await_ssh() { await SSH- on 9 timeout 5 bash -c "head -c 4 </dev/tcp/10.0.0.$1/22"; }
+
+# Without a terminal, these programs read the vault's password from standard input.
+with_vault() {	# commands
+	control setsid -w bash -ec 'ansible-vault() { yes hush | command ansible-vault "$@"; }
+		ansible-playbook() { yes hush | command ansible-playbook "$@"; }
+		eval "$0"' "$1"
+}
+
+# The commands and the inventory are the manual's, with nothing added.
+follow_manual() {
+	local commands connect password
+	commands=$(block 'ansible-vault encrypt')
+	connect=$(block sslrootcert)
+	# shellcheck disable=SC2317 # called by succeeds
+	playbook() { with_vault "$commands"; }
+	creates_cluster
+	password=$(with_vault 'ansible-vault view vault.yml' | sed -n 's/^vault_app_password: "\(.*\)"/\1/p')
+	await 'app|shop' on 2 env -C /var/tmp PGPASSWORD="$password" sh -c \
+		"cp /etc/quantadb/server.pem server.crt; $connect -XAtc 'SELECT user, current_catalog'"
+	expect t ask "$(status 2 'primary[2:]')" 'SELECT last_success IS NOT NULL FROM quantadb_backups'
+	passed "the manual's example gives a cluster with its user, its database, its address and a backup"
+	commands=$(grep ansible-playbook <<<"$commands")
+	succeeds
+	changes_nothing
+	passed "a second run of the manual's example changes nothing"
+}
+
+replace_machines() {
+	local n
+	for n in "${nodes[@]}" 9; do discard_machine "$n"; done
+	find "$directory/store" -mindepth 1 -delete
+	for n in "${nodes[@]}"; do boot "$n"; done
+	prepare_controller
 	set_variables <<-END
-		{"vault_secret": "hush-hush-hush-hush-hush'", "quantadb_version": "$version", "ansible_become": false,
-		 "ansible_ssh_use_tty": false, "ansible_ssh_common_args": "-o StrictHostKeyChecking=accept-new",
+		{"vault_secret": "hush-hush-hush-hush-hush'",
 		 "quantadb_address_parameters": {"HEARTBEAT": 2, "FAILED_CHECKS": 10},
 		 "quantadb_backup": {"QUANTADB_BACKUP_PATH": "/srv/store", "PGBACKREST_REPO1_CIPHER_TYPE": "aes-256-cbc",
 		  "PGBACKREST_REPO1_CIPHER_PASS": "hush' \"\$x"},
@@ -108,7 +113,7 @@ refuse_to_begin() {
 	refuses 'quantadb_settings must not' -e '{"quantadb_settings": {"data_directory": "/srv/data"}}'
 	refuses 'leaves out db2, db3' --limit db1
 	on 1 systemctl stop ssh
-	on 9 sh -c 'rm -f /root/.ansible/cp/*'
+	control sh -c 'rm -f ~/.ansible/cp/*'
 	refuses 'Could not reach db1, and no other machine is a member'
 	on 1 systemctl start ssh
 	passed 'invalid variables, --limit and an unreachable machine do not lead to a cluster'
@@ -161,7 +166,7 @@ add_member() {
 	on 4 apt-get -qy install "postgresql-$major" >&2
 	await 1 ask 4 'SELECT 1'
 	ask 4 'CREATE TABLE precious AS SELECT 42 AS n'
-	on 9 sed -i 's/^  vars:$/    db4: {ansible_host: 10.0.0.4, quantadb_voter: false}\n&/' /srv/ansible/inventory.yml
+	control sed -i 's/^  vars:$/    db4: {ansible_host: 10.0.0.4, quantadb_voter: false}\n&/' inventory.yml
 	before=$(started 4)
 	refuses "db4 has a database that is not empty.*quantadb_discard_data=$(identifier 4)"
 	expect "42|$before" ask 4 'SELECT n, pg_postmaster_start_time() FROM precious'
@@ -186,17 +191,12 @@ add_member() {
 lose_first_machine() {
 	local id
 	id=$(status 2 cluster_id)
-	kill -KILL "$(cat "$directory/n1/pid")"
-	await gone sh -c "[ -e '$directory/n1/pid' ] || echo gone"
-	ip link delete n1
-	ip netns delete n1
-	rm -rf "$directory/n1"
+	discard_machine 1
 	refuses "Could not reach db1. To continue"
 	succeeds --limit 'db2'
 	changes_nothing
 	boot 1
-	# The new machine has another Ethernet address, and Ansible waits only 10 s for a connection.
-	await SSH- on 9 timeout 5 bash -c 'head -c 4 </dev/tcp/10.0.0.1/22'
+	await_ssh 1
 	succeeds --limit db1
 	expect "$id" status 1 cluster_id
 	has_rows 1
@@ -208,7 +208,7 @@ begin_again() {
 	local n
 	for n in 1 2 3 4; do on "$n" systemctl stop keepalived; done
 	on 4 systemctl stop "postgresql@$major-main"
-	on 9 sed -i '/^    db4:/d' /srv/ansible/inventory.yml
+	control sed -i '/^    db4:/d' inventory.yml
 	set_variables <<<'{"quantadb_cluster_name": "old", "quantadb_version": "0.3.0", "quantadb_address": "",
 		"quantadb_backup": {}}'
 	refuses 'db1 is a member of another cluster'
@@ -216,10 +216,10 @@ begin_again() {
 	passed 'members of another cluster are refused'
 
 	set_variables <<<"{\"quantadb_discard_data\": \"$(identifier 2)\"}"
-	on 9 env -C /srv/ansible sh -c 'echo $$ >/run/playbook; exec setsid ansible-playbook site.yml -e @vars.json' \
+	control sh -c 'echo $$ >playbook.pid; exec setsid ansible-playbook site.yml -e @vars.json' \
 		>"$output" 2>&1 </dev/null &
 	await 1 grep -c 'Write the settings' "$output"
-	on 9 sh -c 'kill -KILL -$(cat /run/playbook)'
+	control sh -c 'kill -KILL -$(cat playbook.pid)'
 	wait $! || true
 	creates_cluster
 	expect old status 2 cluster
@@ -228,9 +228,10 @@ begin_again() {
 }
 
 upgrade() {
-	local n primary order
-	primary=$(status 2 'primary[2:]')
-	mapfile -t order < <(printf '%s\n' "${nodes[@]}" | grep -vx "$primary")
+	local n primary=1 order=(2 3)
+	# The order of the inventory would take this primary first.
+	[ "$(status 2 primary)" = db1 ] || ask 1 'SELECT quantadb_promote()' >&2
+	await db1 status 2 primary
 	set_variables <<<"{\"quantadb_version\": \"$version\"}"
 	on "${order[1]}" apt-mark hold "postgresql-$major-quantadb" >&2
 	fails "fatal: \[db${order[1]}\]"
@@ -242,6 +243,7 @@ upgrade() {
 	# This is the state after an interruption between the installation and the restart.
 	on "${order[1]}" apt-get -qy --allow-change-held-packages install "postgresql-$major-quantadb=$version" >&2
 	succeeds
+	expect 'db3 db1' upgrade_order
 	for n in "${nodes[@]}"; do
 		expect "$version" status "$n" quantadb_version node
 		await "$version" ask "$n" "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
@@ -283,6 +285,8 @@ begin_machines
 install -d -m 1777 "$directory/store"
 for n in "${nodes[@]}"; do boot "$n"; done
 prepare_controller
+(follow_manual)
+replace_machines
 refuse_to_begin
 create
 restore

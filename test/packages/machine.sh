@@ -6,7 +6,7 @@
 #
 # Changes go into DIRECTORY, where "console" is systemd's log and "pid" names the process for nsenter.
 # If DIRECTORY/../store exists, the machines share it as /srv/store.
-# The machine has a cgroup of its own and no devices, and /proc/sys and /sys are read-only.
+# The machine has a cgroup and terminals of its own but no devices, and /proc/sys and /sys are read-only.
 # With MACHINE_OWNS_NETWORK, it can change the addresses of that network, as keepalived does.
 #
 set -euo pipefail
@@ -23,10 +23,13 @@ enter_root() {
 	mount -t sysfs -o ro sysfs "$root/sys"
 	mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 	mount -t tmpfs -o mode=0755 tmpfs "$root/dev"
-	for device in null zero full random urandom; do
+	for device in null zero full random urandom tty; do
 		touch "$root/dev/$device"
 		mount --bind /dev/$device "$root/dev/$device"
 	done
+	mkdir "$root/dev/pts"
+	mount -t devpts -o newinstance,gid=5,mode=0620,ptmxmode=0666 devpts "$root/dev/pts"
+	ln -s pts/ptmx "$root/dev/ptmx"
 	touch "$root/dev/console" "$directory/console"
 	mount --bind "$directory/console" "$root/dev/console"
 	[ ! -d "$directory/../store" ] || { mkdir "$root/srv/store"; mount --bind "$directory/../store" "$root/srv/store"; }

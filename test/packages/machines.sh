@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 #
 # machines.sh
-#	What cluster.sh and backups.sh share.  They set base, directory and nodes.  If base is "/", the
+#	What the tests with several machines share.  They set base, directory and nodes.  If base is "/", the
 #	machines are those of plain_machine.sh, which have no systemd.
 #
 die() { echo "not ok - $(basename "$base"): $*"; exit 1; }

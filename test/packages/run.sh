@@ -83,19 +83,22 @@ add_repository() {	# root, suite
 	END
 }
 
-# The role runs "apt-get update", so a directory takes the place of the mirror.  The machines get only sshd.
+# The role runs "apt-get update", so a directory takes the place of the mirror.  The machines get only sshd
+# and sudo.
 add_ansible() {	# root, suite
 	local controller=$1.controller
+	prepare "$1" <<<"useradd -m -s /bin/bash -p '*' deployer"
 	cp -a "$1" "$controller"
 	prepare "$controller" <<-'END'
 		apt-get -q --error-on=any update
 		apt-get -qy install ansible-core openssh-client openssl
-		ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+		runuser -u deployer -- ssh-keygen -q -t ed25519 -N '' -f /home/deployer/.ssh/id_ed25519
 	END
-	install -D -m 600 "$controller/root/.ssh/id_ed25519.pub" "$1/root/.ssh/authorized_keys"
+	install -D -m 644 "$controller/home/deployer/.ssh/id_ed25519.pub" "$1/home/deployer/.ssh/authorized_keys"
 	add_repository "$1" "$2"
 	prepare "$1" <<-'END'
-		apt-get -qy install openssh-server
+		apt-get -qy install openssh-server sudo
+		echo 'deployer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/test
 		echo 'UsePAM no' >/etc/ssh/sshd_config.d/test.conf
 		apt-get -qy --download-only install python3-apt keepalived iproute2 perl
 		mkdir /srv/debian

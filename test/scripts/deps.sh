@@ -41,6 +41,8 @@ add_test_tools() {
 		pyflakes3 ansible-lint python3-psycopg python3-psycopg-pool default-jre-headless libpostgresql-jdbc-java
 		"${applications[@]}" fscrypt e2fsprogs libyaml-libyaml-perl zsh groff-base mkdocs mkdocs-material
 		patroni python3-etcd etcd-server libjansson-dev libyaml-dev gpg gpg-agent apt-utils keepalived)
+	# Unlike openssh-server, dropbear-bin sets up no service and no user.
+	packages+=(ansible-core python3-apt openssh-client openssh-sftp-server dropbear-bin sudo ssl-cert)
 	# These have the version in their name, or come with the server from 17 on.
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
 	packages+=("clang-$clang" "libclang-rt-$clang-dev")
