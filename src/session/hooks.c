@@ -183,6 +183,8 @@ on_transaction(XactEvent event, void *arg)
 				callbacks->after_prepare_or_abort();
 			qdb_release_signals();
 			end_transaction(event == XACT_EVENT_PREPARE);
+			if (event == XACT_EVENT_ABORT)
+				qdb_flush_abort();
 			break;
 		default:
 			break;				/* parallel workers wait for no quorum */
@@ -838,6 +840,7 @@ qdb_install_hooks(void)
 	qdb_install_locales();
 	qdb_watch_objects();
 	qdb_watch_handlers();
+	qdb_watch_rollbacks();
 	qdb_watch_first_snapshot();
 	qdb_watch_indexes();
 	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);

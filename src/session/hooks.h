@@ -39,6 +39,10 @@ extern void qdb_check_plan(QueryDesc *query, int eflags);
 extern void qdb_hold_signals(void);
 extern void qdb_release_signals(void);
 
+/* rollback.c */
+extern void qdb_flush_abort(void);
+extern void qdb_watch_rollbacks(void);
+
 /* fence.c */
 typedef enum QdbGate
 {
