@@ -18,6 +18,7 @@
 #include "cluster/part.h"
 #include "core/backlog/throttle.h"
 #include "core/problems/list.h"
+#include "core/wal/lead.h"
 #include "http/http.h"
 
 /* A shorter stall is an ordinary slow record. */
@@ -98,7 +99,7 @@ put_metrics(StringInfo out, const QdbStatus *status)
 	}
 	qdb_put_metric(out, "failover_limit_seconds", "gauge", "The setting quantadb.max_failover_time; 0 if it is off.",
 				   qdb_max_failover_ms / 1e3);
-	qdb_put_metric(out, "writer_wait_seconds_total", "counter", "Time that writers have waited because of that limit.",
+	qdb_put_metric(out, "writer_wait_seconds_total", "counter", "Time that writers have waited for standbys to receive or replay WAL.",
 				   pg_atomic_read_u64(&qdb_shared_backlog->waited_us) / 1e6);
 }
 
@@ -131,6 +132,9 @@ own_problems(QdbProblemList *list)
 	if (current_writers() == QDB_WRITERS_SLOWED)
 		qdb_add_problem(list, QDB_PROBLEM_WRITERS_SLOWED, 0, NULL,
 						"writers are slowed to keep a failover within quantadb.max_failover_time");
+	else if (qdb_writers_await_voters())
+		qdb_add_problem(list, QDB_PROBLEM_WRITERS_SLOWED, 0, NULL,
+						"writers are slowed because a voter lacks half of quantadb.wal_retention_limit");
 }
 
 static void
@@ -157,9 +161,12 @@ shmem_startup(void)
 	if (found)
 		return;
 	pg_atomic_init_u64(&qdb_shared_backlog->allowed, InvalidXLogRecPtr);
+	pg_atomic_init_u64(&qdb_shared_backlog->lead_allowed, QDB_NO_BOUND);
+	pg_atomic_init_u64(&qdb_shared_backlog->bulk_allowed, QDB_NO_BOUND);
 	pg_atomic_init_u64(&qdb_shared_backlog->renewed_us, 0);
 	pg_atomic_init_u32(&qdb_shared_backlog->writers, QDB_WRITERS_UNLIMITED);
 	pg_atomic_init_u64(&qdb_shared_backlog->waited_us, 0);
+	pg_atomic_init_u64(&qdb_shared_backlog->held_us, 0);
 }
 
 static const QdbCoordinatorPart part = {

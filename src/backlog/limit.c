@@ -15,6 +15,7 @@
 #include "utils/wait_event.h"
 
 #include "cluster/election/election.h"
+#include "cluster/replicas/replicas.h"
 #include "core/backlog/throttle.h"
 #include "server/interrupts.h"
 
@@ -37,9 +38,16 @@ may_be_running(const volatile PGPROC *proc, bool with_clients)
 		(class != PG_WAIT_CLIENT || with_clients);
 }
 
+/* Only a process itself knows whether it is a bulk writer.  That needs no xid, but a snapshot. */
+static bool
+may_write_wal(const volatile PGPROC *proc, bool with_readers)
+{
+	return qdb_is_writer(proc) || (with_readers && proc->databaseId != InvalidOid && TransactionIdIsValid(proc->xmin));
+}
+
 /* This takes no lock, because an interrupt that is missed or misdirected does no harm. */
 static void
-interrupt_writers(void)
+interrupt_writers(bool with_readers)
 {
 	static int64 next_us = 0;
 	static uint32 round = 0;
@@ -53,7 +61,7 @@ interrupt_writers(void)
 		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
 		pid_t		pid = proc->pid;
 
-		if (pid != 0 && qdb_is_writer(proc) && may_be_running(proc, round % CLIENT_ROUNDS == 0))
+		if (pid != 0 && may_write_wal(proc, with_readers) && may_be_running(proc, round % CLIENT_ROUNDS == 0))
 			qdb_interrupt_backend(pid);
 	}
 }
@@ -97,8 +105,9 @@ publish(XLogRecPtr allowed, QdbWriters writers)
 	pg_atomic_write_u32(&qdb_shared_backlog->writers, writers);
 }
 
-int
-qdb_limit_backlog_poll(void)
+/* Returns whether to look again soon. */
+static bool
+limit_replay_backlog(bool *exceeded)
 {
 	static QdbThrottle throttle;
 	static XLogRecPtr last_end = InvalidXLogRecPtr;
@@ -113,7 +122,7 @@ qdb_limit_backlog_poll(void)
 	{
 		throttle = (QdbThrottle) {0};
 		publish(InvalidXLogRecPtr, QDB_WRITERS_UNLIMITED);
-		return INT_MAX;
+		return false;
 	}
 	view = qdb_collect_successors(nodes);
 	end = qdb_insert_end();
@@ -123,7 +132,48 @@ qdb_limit_backlog_poll(void)
 	if (end != last_end)
 		busy_until_us = qdb_co.now_us + BUSY_US;
 	last_end = end;
-	if (throttle.allowed != InvalidXLogRecPtr && end > throttle.allowed)
-		interrupt_writers();
-	return writers == QDB_WRITERS_SLOWED || qdb_co.now_us < busy_until_us ? POLL_MS : INT_MAX;
+	*exceeded = throttle.allowed != InvalidXLogRecPtr && end > throttle.allowed;
+	return writers == QDB_WRITERS_SLOWED || qdb_co.now_us < busy_until_us;
+}
+
+bool
+qdb_writers_await_voters(void)
+{
+	int64		held_us = (int64) pg_atomic_read_u64(&qdb_shared_backlog->held_us);
+
+	return held_us != 0 && qdb_co.now_us - held_us < LINGER_US;
+}
+
+/* Returns whether to look again soon. */
+static bool
+limit_lead(bool *exceeded)
+{
+	static int64 next_report_us = 0;
+	const QdbLead *lead = qdb_current_lead();
+	XLogRecPtr	end = lead->watched != QDB_NO_BOUND ? qdb_insert_end() : InvalidXLogRecPtr;
+
+	pg_atomic_write_u64(&qdb_shared_backlog->lead_allowed, lead->allowed);
+	pg_atomic_write_u64(&qdb_shared_backlog->bulk_allowed, lead->bulk_allowed);
+	if (qdb_writers_await_voters() && qdb_co.now_us >= next_report_us)
+	{
+		next_report_us = qdb_co.now_us + REPEAT_US;
+		ereport(LOG,
+				(errmsg("[replication] slowing writers because a voter lacks half of quantadb.wal_retention_limit"),
+				 errhint("Compare the flush positions in quantadb_replication, and check the network and the disk of that voter.")));
+	}
+	*exceeded = end > lead->bulk_allowed;
+	return end > lead->watched;
+}
+
+int
+qdb_limit_backlog_poll(void)
+{
+	bool		beyond_lead = false;
+	bool		beyond_replay = false;
+	bool		watches_lead = limit_lead(&beyond_lead);
+	bool		watches_replay = limit_replay_backlog(&beyond_replay);
+
+	if (beyond_lead || beyond_replay)
+		interrupt_writers(beyond_lead);
+	return watches_lead || watches_replay ? POLL_MS : INT_MAX;
 }

@@ -8,7 +8,8 @@
  * on synchronous_commit.  A writer waits only for its own WAL, so writers continue in the order of that.
  *
  * The wait can hold heavyweight locks.  It cannot deadlock with replay, because the coordinator releases all
- * writers if replay stops, and because the limit lapses if the coordinator does not renew it.
+ * writers if replay stops, and because the limit lapses if the coordinator does not renew it.  Voters
+ * receive WAL whatever their replay does.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,12 +18,14 @@
 #include "access/parallel.h"
 #include "access/xlog.h"
 #include "datatype/timestamp.h"
+#include "executor/instrument.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "tcop/tcopprot.h"
 #include "utils/wait_event.h"
 
 #include "core/backlog/throttle.h"
+#include "core/wal/lead.h"
 #include "server/hooks.h"
 #include "server/interrupts.h"
 #include "server/wait_event.h"
@@ -40,13 +43,32 @@ static bool committing = false;
 static XLogRecPtr awaited = InvalidXLogRecPtr;
 static int64 awaited_us = 0;
 
+/* What this process had written when its last transaction ended. */
+static uint64 earlier_bytes = 0;
+
 static bool
-must_wait(void)
+outruns_replay(void)
 {
 	XLogRecPtr	allowed = pg_atomic_read_u64(&qdb_shared_backlog->allowed);
 
-	return allowed != InvalidXLogRecPtr && XactLastRecEnd > allowed && qdb_is_writer(MyProc) && !committing &&
-		(XactLastRecEnd != awaited || awaited_us < QDB_THROTTLE_PATIENCE_S * USECS_PER_SEC) &&
+	return allowed != InvalidXLogRecPtr && XactLastRecEnd > allowed && qdb_is_writer(MyProc) && !IsParallelWorker() &&
+		(XactLastRecEnd != awaited || awaited_us < QDB_THROTTLE_PATIENCE_S * USECS_PER_SEC);
+}
+
+/* A bulk writer need not have an xid: a concurrent index build, a parallel worker, or a scan that sets hint bits. */
+static bool
+outruns_voters(void)
+{
+	if (XactLastRecEnd <= pg_atomic_read_u64(&qdb_shared_backlog->bulk_allowed))
+		return false;
+	return pgWalUsage.wal_bytes - earlier_bytes >= QDB_BULK_BYTES ||
+		(XactLastRecEnd > pg_atomic_read_u64(&qdb_shared_backlog->lead_allowed) && qdb_is_writer(MyProc));
+}
+
+static bool
+must_wait(void)
+{
+	return (outruns_voters() || outruns_replay()) && !committing &&
 		qdb_now_us() - (int64) pg_atomic_read_u64(&qdb_shared_backlog->renewed_us) < LAPSE_US;
 }
 
@@ -64,13 +86,15 @@ nap(void)
 		awaited_us = 0;
 	awaited = XactLastRecEnd;
 
-	/* Successors cannot replay what the WAL writer has not flushed. */
+	/* Standbys cannot receive what the WAL writer has not flushed. */
 	XLogSetAsyncXactLSN(XactLastRecEnd);
 	pgstat_report_wait_start(qdb_wait_event(QDB_WAIT_BACKLOG));
 	while (!InterruptPending && must_wait())
 	{
 		int64		now_us;
 
+		if (outruns_voters())
+			pg_atomic_write_u64(&qdb_shared_backlog->held_us, began_us);
 		pg_usleep(NAP_US);
 		now_us = qdb_now_us();
 		pg_atomic_fetch_add_u64(&qdb_shared_backlog->waited_us, now_us - began_us);
@@ -92,8 +116,7 @@ on_interrupt(void)
 static bool
 is_exempt(void)
 {
-	return IsParallelWorker() ||
-		(MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0);
+	return MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_library_name, "quantadb") == 0;
 }
 
 /* The handler is installed without a limit too, so that a new limit slows the statements that already run. */
@@ -102,7 +125,8 @@ wait_for_successors(void)
 {
 	static bool tried = false;
 
-	if ((tried && qdb_max_failover_ms == 0) || !IsUnderPostmaster || !INTERRUPTS_CAN_BE_PROCESSED())
+	if ((tried && qdb_max_failover_ms == 0 && !outruns_voters()) || !IsUnderPostmaster ||
+		!INTERRUPTS_CAN_BE_PROCESSED())
 		return;
 	tried = true;
 	if (is_exempt())
@@ -144,6 +168,8 @@ on_transaction(XactEvent event, void *arg)
 
 	if (begins)
 		wait_for_successors();
+	else
+		earlier_bytes = pgWalUsage.wal_bytes;
 	committing = begins;
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/wal/lead.h"
 #include "core/wal/rewind.h"
 #include "core/wal/retain.h"
 #include "core/state/state.h"
@@ -18,13 +19,16 @@ wal_is_kept_for_the_slowest(void)
 {
 	uint64_t	needs[3] = {500, 300, 400};
 
-	CHECK(qdb_retain_from(needs, 3, 1000, 900) == 300);
-	CHECK(qdb_retain_from(needs, 3, 1000, 600) == 400);
-	CHECK(qdb_retain_from(needs, 0, 1000, 600) == 1000);
+	CHECK(qdb_retain_from(needs, 3, 1000, 900, QDB_NO_BOUND) == 300);
+	CHECK(qdb_retain_from(needs, 3, 1000, 600, QDB_NO_BOUND) == 400);
+	CHECK(qdb_retain_from(needs, 0, 1000, 600, QDB_NO_BOUND) == 1000);
 	/* For a member that has not reported, only the limit releases WAL. */
 	needs[1] = 0;
-	CHECK(qdb_retain_from(needs, 3, 1000, 2000) == 0);
-	CHECK(qdb_retain_from(needs, 3, 1000, 600) == 400);
+	CHECK(qdb_retain_from(needs, 3, 1000, 2000, QDB_NO_BOUND) == 0);
+	CHECK(qdb_retain_from(needs, 3, 1000, 600, QDB_NO_BOUND) == 400);
+	/* What the quorum needs is kept beyond the limit, but nothing before that. */
+	CHECK(qdb_retain_from(needs, 3, 1000, 600, 100) == 100);
+	CHECK(qdb_retain_from(needs, 3, 1000, 600, 900) == 400);
 
 	CHECK(qdb_retain_needs(0, 0, false, 0) == 0);
 	CHECK(qdb_retain_needs(0, 70, false, 0) == 70);

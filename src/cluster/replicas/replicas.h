@@ -9,6 +9,7 @@
 #define QDB_CLUSTER_REPLICAS_H
 
 #include "cluster/internal.h"
+#include "core/wal/lead.h"
 
 /* ---- reads.c ---- */
 extern void qdb_reads_turn(void);
@@ -27,6 +28,9 @@ extern int64 qdb_measure_peer_lag(QdbPeer *peer);
 extern int64 qdb_measure_own_lag(void);
 extern bool qdb_watch_peer_progress(QdbPeer *peer); /* true if it is stuck */
 extern bool qdb_watch_own_progress(void);
+
+/* ---- lead.c ---- */
+extern const QdbLead *qdb_current_lead(void);
 
 /* ---- retention.c ---- */
 extern void qdb_retention_turn(void);

@@ -12,7 +12,7 @@
  *
  * A member that this boot has not heard yet may need anything: the slot stays where it
  * is.  Past quantadb.wal_retention_limit it moves on all the same, and the journal says whom
- * that costs a clone.
+ * that costs a clone.  Only the voters on which the primary depends are exempt (lead.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -217,7 +217,7 @@ qdb_retention_turn(void)
 	}
 	note_archive_gap();
 	needs[n] = archive_needs();
-	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes());
+	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes(), qdb_current_lead()->needed);
 	if (XLogArchivingActive())
 		remember_backlog(needs[n], from);
 	for (int i = 0; i < n; i++)

@@ -18,7 +18,7 @@ qdb_retain_needs(uint64_t needs, uint64_t redo, bool follows, uint64_t fork)
 }
 
 uint64_t
-qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit)
+qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit, uint64_t needed)
 {
 	uint64_t	least = end > limit ? end - limit : 0;
 	uint64_t	from = end;
@@ -28,7 +28,9 @@ qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit)
 		if (needs[i] < from)
 			from = needs[i];
 	}
-	return from > least ? from : least;
+	if (from < least)
+		from = least;
+	return from < needed ? from : needed;
 }
 
 bool

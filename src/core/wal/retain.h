@@ -26,9 +26,10 @@ extern uint64_t qdb_retain_needs(uint64_t needs, uint64_t redo, bool follows, ui
 
 /*
  * The first LSN to keep, for the needs of all members, this one too (0: not known; then
- * nothing is let go but for the limit) at this end of WAL.
+ * nothing is let go but for the limit) at this end of WAL.  The limit does not apply to WAL
+ * from "needed" on (core/wal/lead.h).
  */
-extern uint64_t qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit);
+extern uint64_t qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit, uint64_t needed);
 
 /* A standby without a slot can still follow from that many timelines before the current one. */
 #define QDB_KEPT_TIMELINES	2

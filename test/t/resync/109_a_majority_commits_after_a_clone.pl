@@ -57,24 +57,14 @@ sub resumes
 	$c->teardown;
 }
 
-# The other data node is beyond the retention limit, so the witness cannot copy all that it lacks.
-# Writes resume, the journal warns, and that node is not elected without the commits.
+# The other data node is beyond the retention limit, so the witness does not keep all that it lacks.
+# Writes go on, the journal warns, and that node is not elected without the commits.
 {
 	my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1, conf => $conf);
 	my $journal = sub { return join "\n", map {"$_->{event} $_->{node}"} @{ $c->journal($_[0]) } };
 	$c->sql(1, 'CREATE TABLE t (v text)');
-	$c->kill_all(3);
-
-	# n2 keeps granting the lease, but receives nothing.
-	kill 'STOP', grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /walreceiver/ } QuantaCluster::children_of($c->postmaster(2));
-	{
-		local $c->{n} = 1;
-		$c->outrun(1, 3);
-	}
 	$c->kill_all(2);
-	$c->start(3);
-	$c->wait_for(sub { $c->write_ok(1) }, 90, 'writes resume with the witness');
-	$c->becomes(sub { $journal->(1) }, qr/^clone_done n3$/m, 'the witness has restarted its WAL');
+	$c->outrun(1, 2);
 	$c->sql(1, "INSERT INTO t VALUES ('beyond the limit')");
 	$c->becomes(sub { $journal->(1) }, qr/^wal_released n2$/m, 'the journal says that n2 cannot take over');
 	$c->kill_all(1);

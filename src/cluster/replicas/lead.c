@@ -1,0 +1,48 @@
+/*-------------------------------------------------------------------------
+ *
+ * lead.c
+ *		Collect what core/wal/lead.c needs to bound the primary's lead over its voters.
+ *
+ * retention.c keeps the WAL that they need, and backlog/limit.c makes writers wait.
+ *
+ * Process: coordinator.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "base/epoch_record.h"
+#include "cluster/replicas/replicas.h"
+
+/* Only a primary has bounds.  They also apply while it is fenced, because a running statement goes on writing. */
+const QdbLead *
+qdb_current_lead(void)
+{
+	static const QdbLead none = {QDB_NO_BOUND, QDB_NO_BOUND, QDB_NO_BOUND, QDB_NO_BOUND};
+	static QdbLead lead;
+	QdbLeadView view = {
+		.state = qdb_co.state,
+		.self = qdb_co.self.member,
+		.limit = (uint64) qdb_wal_retention_limit_mb * 1024 * 1024,
+		.now_us = qdb_co.now_us,
+	};
+
+	if (qdb_co.raft == NULL || !qdb_shared->member || qdb_shared->seat.epoch == 0)
+		return &none;
+	if (pg_atomic_read_u64(&qdb_shared->quorum.epoch) == qdb_shared->seat.epoch)
+		view.quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+	SpinLockAcquire(&qdb_shared->mutex);
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		const QdbStreamStatus *stream = &qdb_shared->streams[i];
+
+		if (!stream->streaming || stream->flush == InvalidXLogRecPtr)
+			continue;
+		view.streams[view.nstreams].member = stream->member;
+		view.streams[view.nstreams++].lsn = stream->flush;
+	}
+	SpinLockRelease(&qdb_shared->mutex);
+	view.end = qdb_insert_end();
+	qdb_bound_lead(&lead, &view);
+	return &lead;
+}
