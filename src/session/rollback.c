@@ -8,7 +8,7 @@
  * down has frozen its WAL, the flush never returns, and the files stay.
  *
  * The server calls the callbacks of an abort after it has inserted the record, and before it removes the files
- * (postgres.md 146).
+ * (postgres.md 149).
  *
  *-------------------------------------------------------------------------
  */
