@@ -1,5 +1,5 @@
 # Release 0.5.0, which the runner builds in QUANTADB_RELEASES, loses copied and moved databases on standbys that crash.
-# The procedure in docs/upgrade/quantadb.md repairs that before the upgrade, and after it.  The comparison of this
+# The procedure in the changelog repairs that before the upgrade, and after it.  The comparison of this
 # release does not blame the one good member, whether or not that is still the primary.
 use strict;
 use warnings;
