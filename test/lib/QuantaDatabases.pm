@@ -30,7 +30,8 @@ sub create_shop
 {
 	my ($self, $primary, $database) = @_;
 	$self->sql($primary, "CREATE DATABASE $database");
-	return $self->change($primary, $database, 'CREATE TABLE orders AS SELECT generate_series(1, 1000) n; VACUUM FREEZE');
+	return $self->change($primary, $database,
+		'CREATE TABLE orders AS SELECT generate_series(1, 1000) n; VACUUM FREEZE');
 }
 
 sub change

@@ -63,7 +63,7 @@ nobody_is_outvoted_without_a_majority(void)
 	CHECK(judges("aab", false, "uuu"));
 }
 
-/* Member 1 was the primary up to LSN 100, then member 2 up to 200, and member 0 since.  An LSN of 0 is an empty page. */
+/* Member 1 was the primary up to LSN 100, then member 2 up to 200, and then member 0.  LSN 0 is an empty page. */
 static QdbPageVerdict
 verdict_on(uint64_t lsn0, uint64_t lsn1, uint64_t lsn2)
 {
