@@ -277,7 +277,7 @@ static bool
 has_own_snapshot(const QueryDesc *query)
 {
 	return ActivePortal != NULL && ActivePortal->status == PORTAL_DEFINED &&
-		ActivePortal->strategy == PORTAL_ONE_SELECT &&
+		ActivePortal->strategy == PORTAL_ONE_SELECT && query->sourceText == ActivePortal->sourceText &&
 		query->snapshot != InvalidSnapshot && query->snapshot == GetActiveSnapshot();
 }
 
@@ -457,11 +457,25 @@ start_if_indexes_fit(QueryDesc *query, int eflags)
 	return false;
 }
 
+/* The cursor of a stable function has a portal too, but the snapshot of the query around it. */
+static bool
+is_outermost(const QueryDesc *query)
+{
+	bool		outermost;
+
+	if (!has_own_snapshot(query))
+		return false;
+	PopActiveSnapshot();
+	outermost = !ActiveSnapshotSet();
+	PushActiveSnapshot(query->snapshot);
+	return outermost;
+}
+
 /* If it can, the query takes a snapshot that the new index fits, because it might otherwise scan a whole table. */
 static void
 start_with_other_indexes(QdbGate gate, QueryDesc *query, int eflags)
 {
-	if (has_own_snapshot(query) && !IsolationUsesXactSnapshot())
+	if (!IsolationUsesXactSnapshot() && is_outermost(query))
 	{
 		(void) give_snapshot_back(query);
 		renew_snapshot(query, true);

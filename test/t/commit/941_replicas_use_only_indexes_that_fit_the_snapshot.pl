@@ -177,6 +177,33 @@ for my $route (qw(auto replica))
 	is($routed->answer, 'T D:100 C:SELECT 1 Z:I', "a stable function finds the row with the route $route");
 }
 
+# The query of a function must not take a newer snapshot to use the new index.  The second case runs within the
+# start of its caller, which prunes partitions, and it rolls back a subtransaction.
+$primary->sql(<<'SQL');
+CREATE FUNCTION looped() RETURNS int STABLE LANGUAGE plpgsql AS
+	'DECLARE r record; BEGIN FOR r IN SELECT balance FROM t WHERE id = 7 LOOP RETURN r.balance; END LOOP; RETURN 0; END';
+CREATE FUNCTION late_report() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pause(); RETURN looped(); END';
+CREATE FUNCTION tenant() RETURNS int STABLE LANGUAGE plpgsql AS
+	'DECLARE found int; BEGIN PERFORM pause(); SELECT balance INTO STRICT found FROM t WHERE id = 0; RETURN found;
+	EXCEPTION WHEN no_data_found THEN RETURN 1; END';
+CREATE TABLE parts (id int) PARTITION BY LIST (id);
+CREATE TABLE part1 PARTITION OF parts FOR VALUES IN (1);
+CREATE TABLE part2 PARTITION OF parts FOR VALUES IN (2);
+INSERT INTO parts VALUES (1), (2);
+SQL
+for my $case ([ 'SELECT late_report()', 100, 'a loop' ], [ 'SELECT id FROM parts WHERE id = tenant()', 1, 'pruning' ])
+{
+	my ($request, $expected, $where) = @$case;
+	make_table('heap', 'INSERT INTO go DEFAULT VALUES');
+	my $reader = direct(2);
+	$reader->put(parse('p', $request), execute('p'), sync())->answer;
+	run('DELETE FROM go');
+	$reader->put(execute('p'), sync());
+	$c->sql_becomes(2, q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}, 1, 'the function sleeps');
+	run($delete, 'INSERT INTO t VALUES (0, 2)', $concurrently, 'INSERT INTO go DEFAULT VALUES');
+	is($reader->answer, "2 D:$expected C:SELECT 1 Z:I", "a stable function keeps the snapshot of its caller in $where");
+}
+
 # ---- an index that is no longer maintained ----
 
 # A transaction of the primary holds DROP INDEX back between two phases, and inserts a row that the index never gets.
