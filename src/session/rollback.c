@@ -4,8 +4,8 @@
  *		Make an abort record durable before the rollback removes files.
  *
  * PostgreSQL flushes a commit that drops files, but not an abort.  If that record were lost, the next start would
- * find a file gone that replay does not explain, and would take that for damage (I32).  While a primary that steps
- * down has frozen its WAL, the flush never returns, and the files stay.
+ * find a file gone that replay does not explain, and would take that for damage (I32).  A primary that steps down
+ * has frozen its WAL, and keeps the files instead, as it would after a crash.
  *
  * The server calls the callbacks of an abort after it has inserted the record, and before it removes the files
  * (postgres.md 149).
@@ -23,6 +23,17 @@
 #include "server/server.h"
 #include "session/hooks.h"
 
+static bool
+is_stepping_down(void)
+{
+	bool		is_final;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	is_final = qdb_shared->seat.releasing_epoch != 0 && qdb_shared->seat.releasing_epoch == qdb_shared->seat.epoch;
+	SpinLockRelease(&qdb_shared->mutex);
+	return is_final;
+}
+
 void
 qdb_flush_abort(void)
 {
@@ -31,6 +42,13 @@ qdb_flush_abort(void)
 	if (qdb_shared == NULL || !qdb_shared->member || smgrGetPendingDeletes(false, &files) == 0)
 		return;
 	pfree(files);
+
+	/* A flush would never return, and the session may have to hand its state to the router. */
+	if (is_stepping_down())
+	{
+		PostPrepare_smgr();
+		return;
+	}
 
 	/* The server has already forgotten where the record ends. */
 	XLogFlush(qdb_insert_end());

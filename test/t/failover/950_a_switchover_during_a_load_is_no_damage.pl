@@ -77,8 +77,12 @@ sub step_down_during_loads
 	return @sessions;
 }
 
+my $carried = QuantaAsyncSession->new(@{ $c->node($c->primary) }{qw(host router)});
+$carried->sql($_) for 'CREATE SEQUENCE s3', 'SELECT pg_advisory_lock(1)', 'BEGIN; ALTER SEQUENCE s3 RESTART';
 my (undef, $routed) = step_down_during_loads('a switchover', sub { $c->promote(($c->all_but($_[0]))[0]) });
 like($routed->ask('COMMIT'), qr/E:40001 Z:I$/, 'a routed session learns that its transaction is gone');
 is($routed->sql('SELECT count(*) FROM reloaded'), 2000, 'and goes on');
+like($carried->ask('COMMIT'), qr/E:40001 Z:I$/, 'so does one whose rollback comes when WAL is frozen');
+is($carried->sql('SELECT pg_advisory_unlock(1)'), 't', 'and it keeps its advisory lock');
 step_down_during_loads('a restart', sub { $c->stop($_[0]); $c->start($_[0]) });
 done_testing();
