@@ -2,7 +2,8 @@
 #
 # settle.sh ADDRESS TIMEOUT
 #	Waits until this machine or another holds the address for clients, and this one would have claimed it or
-#	given it up if it were going to.  Running out of time is no error, because the caller counts the holders.
+#	given it up if it were going to.  Prints "elsewhere" if another machine has answered for it.
+#	Running out of time is no error, because the caller counts the holders.
 #
 set -euo pipefail
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
@@ -21,6 +22,9 @@ before=unknown
 while [ $SECONDS -lt $end ]; do
 	held=$(ip -brief address show to "$address")
 	[ "$held" = "$before" ] || before=$held since=$SECONDS
-	if { [ -n "$held" ] || is_held_elsewhere; } && [ $((SECONDS - since)) -ge "$calm" ]; then break; fi
+	if { [ -n "$held" ] || is_held_elsewhere; } && [ $((SECONDS - since)) -ge "$calm" ]; then
+		[ -n "$held" ] || echo elsewhere
+		break
+	fi
 	sleep 0.5
 done

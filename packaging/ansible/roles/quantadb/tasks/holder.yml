@@ -3,6 +3,7 @@
   ansible.builtin.script:
     cmd: settle.sh {{ quantadb_address }} {{ quantadb_timeout | int }}
   changed_when: false
+  register: quantadb_settled
 
 # The holder can be a machine that --limit leaves out, and such a machine may have no Python.
 - name: List the addresses of every machine
@@ -13,13 +14,16 @@
   changed_when: false
   register: quantadb_addresses
 
+# A machine that has just left the inventory keeps the address until its keepalived is stopped.
 - name: Require exactly one holder of the address
   ansible.builtin.fail:
     msg: >-
       {% if quantadb_holders %}Several machines hold {{ quantadb_address }}: {{ quantadb_holders | join(', ') }}.
       Its subnet and the firewalls must pass VRRP (IP protocol 112) between them.{% else %}No machine
       holds {{ quantadb_address }}. See "journalctl -u keepalived".{% endif %}
-  when: quantadb_holders | length > 1 or quantadb_holders + quantadb_silent == []
+  when: >-
+    quantadb_holders | length > 1
+    or (quantadb_holders + quantadb_silent == [] and 'elsewhere' not in quantadb_settled.stdout)
   run_once: true  # noqa: run-once
   vars:
     quantadb_holders: >-
