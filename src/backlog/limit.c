@@ -161,7 +161,7 @@ limit_lead(bool *exceeded)
 				(errmsg("[replication] slowing writers because a voter lacks half of quantadb.wal_retention_limit"),
 				 errhint("Compare the flush positions in quantadb_replication, and check the network and the disk of that voter.")));
 	}
-	*exceeded = end > lead->bulk_allowed;
+	*exceeded = end > lead->allowed;
 	return end > lead->watched;
 }
 

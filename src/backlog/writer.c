@@ -55,14 +55,14 @@ outruns_replay(void)
 		(XactLastRecEnd != awaited || awaited_us < QDB_THROTTLE_PATIENCE_S * USECS_PER_SEC);
 }
 
-/* A bulk writer need not have an xid: a concurrent index build, a parallel worker, or a scan that sets hint bits. */
+/* Much WAL can also come from a concurrent index build, a parallel worker, or a scan that sets hint bits. */
 static bool
 outruns_voters(void)
 {
-	if (XactLastRecEnd <= pg_atomic_read_u64(&qdb_shared_backlog->bulk_allowed))
+	if (XactLastRecEnd <= pg_atomic_read_u64(&qdb_shared_backlog->lead_allowed))
 		return false;
-	return pgWalUsage.wal_bytes - earlier_bytes >= QDB_BULK_BYTES ||
-		(XactLastRecEnd > pg_atomic_read_u64(&qdb_shared_backlog->lead_allowed) && qdb_is_writer(MyProc));
+	return qdb_is_writer(MyProc) || (XactLastRecEnd > pg_atomic_read_u64(&qdb_shared_backlog->bulk_allowed) &&
+									 pgWalUsage.wal_bytes - earlier_bytes >= QDB_BULK_BYTES);
 }
 
 static bool

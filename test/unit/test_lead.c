@@ -39,10 +39,12 @@ look(int seconds_later, int end, int quorum, int second, int third)
 	qdb_bound_lead(&lead, &view);
 }
 
+/* A bulk_allowed of 0 stands for no bound. */
 static bool
 bounds_are(int needed, int allowed, int bulk_allowed)
 {
-	return lead.needed == MB(needed) && lead.allowed == MB(allowed) && lead.bulk_allowed == MB(bulk_allowed);
+	return lead.needed == MB(needed) && lead.allowed == MB(allowed) &&
+		lead.bulk_allowed == (bulk_allowed != 0 ? MB(bulk_allowed) : QDB_NO_BOUND);
 }
 
 static bool
@@ -61,9 +63,9 @@ the_quorum_keeps_its_wal_even_if_it_stalls(void)
 	look(1, 100, 100, 100, 100);
 	CHECK(bounds_are(100, 2100, 2100) && lead.watched == MB(1100));
 	look(60, 9000, 100, 100, 100);
-	CHECK(bounds_are(100, 2100, 2100));
+	CHECK(bounds_are(100, 2100, 0));
 	look(60, 9000, 100, 0, 0);
-	CHECK(bounds_are(100, 2100, 2100));
+	CHECK(bounds_are(100, 2100, 0));
 }
 
 static void
@@ -73,58 +75,60 @@ the_next_commit_can_need_a_voter_behind_the_quorum(void)
 	look(0, 5000, 5000, 5000, 1500);
 	CHECK(lead.needed == MB(5000));
 	look(60, 5000, 5000, 0, 1500);
-	CHECK(bounds_are(1500, 7000, 7000));
+	CHECK(bounds_are(1500, 7000, 0));
 	look(1, 7000, 5000, 0, 0);
-	CHECK(bounds_are(1500, 7000, 7000));
+	CHECK(bounds_are(1500, 7000, 0));
 }
 
 static void
-only_bulk_writers_wait_for_the_slower_voter(void)
+nobody_waits_for_the_slower_voter(void)
 {
 	begin(3);
 	look(0, 100, 100, 100, 100);
 	look(1, 2500, 2400, 2400, 400);
-	CHECK(bounds_are(2400, 4400, 2400));
-	/* Not if other writers have left it beyond the limit. */
-	look(1, 4600, 4600, 4600, 500);
-	CHECK(bounds_are(4600, 6600, 6600));
+	CHECK(bounds_are(2400, 4400, 4400));
+}
+
+/* The witness makes the quorum, so writers wait for member 2 only while it advances. */
+static void
+begin_with_witness(void)
+{
+	begin(3);
+	s.members[2].witness = true;
+	look(0, 100, 100, 100, 100);
 }
 
 static void
 nobody_waits_for_a_voter_that_trickles_or_is_absent(void)
 {
-	begin(3);
-	look(0, 100, 100, 100, 100);
-	look(9, 2500, 2500, 2500, 110);
-	CHECK(bounds_are(2500, 4500, 2110));
-	look(1, 2500, 2500, 2500, 111);
+	begin_with_witness();
+	look(9, 2500, 2500, 110, 2500);
+	CHECK(bounds_are(110, 2110, 2110));
+	look(1, 2500, 2500, 111, 2500);
 	CHECK(bounds_are(2500, 4500, 4500));
-	look(1, 2500, 2500, 2500, 0);
+	look(1, 2500, 2500, 0, 2500);
 	CHECK(bounds_are(2500, 4500, 4500));
 	/* A new connection is no progress. */
-	look(1, 2500, 2500, 2500, 111);
+	look(1, 2500, 2500, 111, 2500);
 	CHECK(bounds_are(2500, 4500, 4500));
 }
 
 static void
 a_voter_that_returns_stops_no_writer(void)
 {
-	begin(3);
-	look(0, 100, 100, 100, 100);
-	look(600, 3600, 3600, 3600, 200);
-	CHECK(lead.bulk_allowed == MB(4100));
-	look(1, 3600, 3600, 3600, 1200);
-	CHECK(lead.bulk_allowed == MB(4100));
-	look(1, 4100, 4100, 4100, 1300);
-	CHECK(lead.bulk_allowed == MB(4200));
+	begin_with_witness();
+	look(600, 3600, 3600, 200, 3600);
+	CHECK(lead.allowed == MB(4100));
+	look(1, 3600, 3600, 1200, 3600);
+	CHECK(lead.allowed == MB(4100));
+	look(1, 4100, 4100, 1300, 4100);
+	CHECK(lead.allowed == MB(4200));
 }
 
 static void
 a_witness_does_not_leave_the_data_node_behind(void)
 {
-	begin(3);
-	s.members[2].witness = true;
-	look(0, 100, 100, 100, 100);
+	begin_with_witness();
 	look(1, 9000, 9000, 200, 9000);
 	CHECK(bounds_are(200, 2200, 2200));
 	look(10, 9000, 9000, 200, 9000);
@@ -159,7 +163,7 @@ members_without_a_vote_bound_nothing(void)
 static const Test tests[] = {
 	TEST(the_quorum_keeps_its_wal_even_if_it_stalls),
 	TEST(the_next_commit_can_need_a_voter_behind_the_quorum),
-	TEST(only_bulk_writers_wait_for_the_slower_voter),
+	TEST(nobody_waits_for_the_slower_voter),
 	TEST(nobody_waits_for_a_voter_that_trickles_or_is_absent),
 	TEST(a_voter_that_returns_stops_no_writer),
 	TEST(a_witness_does_not_leave_the_data_node_behind),

@@ -8,8 +8,9 @@
  *
  * - the quorum, for as long as it takes, unless durability is async.  Their commits would wait for it anyway.
  * - a majority of advancing voters, and the best of those that has tables, which a witness can leave behind.
- * - any other advancing voter within the limit, but only if they are bulk writers.  A load then costs no clone, and
- *	 one slow standby still delays no ordinary commit.
+ *
+ * Nobody waits for any other voter, because a writer that waits keeps its locks.  A reader can write much WAL too, and
+ * waits only for voters that advance, so that an outage of writes is none of reads.
  *
  *-------------------------------------------------------------------------
  */
@@ -154,8 +155,6 @@ depend_on_advancing(QdbLead *lead, const QdbLeadView *view, const Positions *adv
 
 		if (qdb_is_data_voter(member) && (best == 0 || flushed > advancing->flushed[best].lsn))
 			best = i;
-		if (member->role == QDB_ROLE_VOTER && lag_of(view, flushed) <= view->limit)
-			lead->bulk_allowed = least(lead->bulk_allowed, advancing->allowed[i].lsn);
 	}
 	depend_on(lead, advancing->flushed[best].lsn, advancing->allowed[best].lsn);
 }
@@ -165,12 +164,12 @@ qdb_bound_lead(QdbLead *lead, const QdbLeadView *view)
 {
 	Positions	advancing = collect_advancing(lead, view);
 
-	lead->needed = lead->allowed = lead->bulk_allowed = QDB_NO_BOUND;
+	lead->needed = lead->allowed = QDB_NO_BOUND;
+	depend_on_advancing(lead, view, &advancing);
+	lead->bulk_allowed = lead->allowed;
 	if (view->state->settings.async)
 		lead->majority = 0;
 	else
 		depend_on_quorum(lead, view);
-	depend_on_advancing(lead, view, &advancing);
-	lead->bulk_allowed = least(lead->bulk_allowed, lead->allowed);
-	lead->watched = lead->bulk_allowed == QDB_NO_BOUND ? QDB_NO_BOUND : lead->bulk_allowed - window_of(view) / 2;
+	lead->watched = lead->allowed == QDB_NO_BOUND ? QDB_NO_BOUND : lead->allowed - window_of(view) / 2;
 }

@@ -19,7 +19,7 @@
 #define QDB_ADVANCE_BYTES		(UINT64_C(16) << 20)
 #define QDB_ADVANCE_US			INT64_C(10000000)
 
-/* A transaction that has written this much WAL is a bulk writer. */
+/* A process without an xid is slowed once its transaction has written this much WAL. */
 #define QDB_BULK_BYTES			(UINT64_C(16) << 20)
 
 typedef struct QdbLeadView
@@ -47,7 +47,7 @@ typedef struct QdbLead
 {
 	uint64_t	needed;			/* WAL from here on is exempt from the limit */
 	uint64_t	allowed;		/* a writer waits if its WAL ends after this */
-	uint64_t	bulk_allowed;	/* the same for a bulk writer; no greater */
+	uint64_t	bulk_allowed;	/* the same without an xid; no less */
 	uint64_t	watched;		/* from here on, writers may soon have to wait */
 
 	uint64_t	majority;		/* last position of a majority of streams */

@@ -1,5 +1,4 @@
-# quantadb.wal_retention_limit takes no WAL from the quorum.  Writers wait instead, and bulk writers also wait for
-# the slower voter, unless that one has stopped.
+# quantadb.wal_retention_limit takes no WAL from the quorum.  Writers wait instead, but not for the slower voter.
 use strict;
 use warnings;
 use QuantaAsyncSession;
@@ -22,11 +21,6 @@ sub stop_receivers
 	my (@nodes) = @_;
 	$c->wait_replayed($_, $p) for $c->all_but($p);
 	return map { $c->stop_idle_process($_, 'walreceiver') } @nodes;
-}
-
-sub waited
-{
-	return ($c->http($p, '/metrics'))[1] =~ /^quantadb_writer_wait_seconds_total (\S+)$/m ? $1 : die 'no metric';
 }
 
 # The slot follows the end of WAL once a second, so a few of its turns have to pass.
@@ -73,11 +67,8 @@ is($c->sql($p, "SELECT event FROM quantadb_journal WHERE event ~ 'clone|wal_rele
 $c->sql($p, 'TRUNCATE t');
 @receivers = stop_receivers($slow);
 $needed = $c->sql($p, 'SELECT pg_current_wal_flush_lsn()');
-my $before = waited();
 $writer->put(query("INSERT INTO t $rows"));
-$c->wait_for(sub { waited() > $before + 1 }, 30, 'a bulk writer waits for the slower voter');
-ok($c->write_ok($p), 'an ordinary commit completes meanwhile');
-is($writer->answer, 'C:INSERT 0 40000 Z:I', 'the bulk writer does not wait for good');
+is($writer->answer, 'C:INSERT 0 40000 Z:I', 'a load completes without the slower voter');
 $c->sql_becomes($p, "SELECT restart_lsn > '$needed' FROM pg_replication_slots WHERE slot_name = 'quantadb_members'",
 	't', 'and the limit applies to a voter that has stopped');
 kill 'CONT', @receivers;
