@@ -48,7 +48,7 @@ static const char *const summary_query =
 
 static const char *const remedies_query =
 "SELECT *, EXISTS (SELECT FROM json_array_elements($1::json->'findings') f WHERE f->>'problem' = 'undecided')"
-" AS undecided FROM json_to_recordset($1::json->'nodes')"
+" OR bool_or(result = 'undecided') OVER () AS undecided FROM json_to_recordset($1::json->'nodes')"
 " n (name text, result text, marked bool, recloning bool, \"primary\" bool) ORDER BY name";
 
 static const char *

@@ -124,13 +124,12 @@ mark_members(QdbRun *run, const QdbCompareItem *page, QdbMemberSet members)
 void
 qdb_report_verdict(QdbRun *run, const QdbCompareItem *page, const QdbPageVerdict *verdict)
 {
-	/* A member that may have the only good copy of a page must stay eligible, and a source for clones. */
-	QdbMemberSet blamed = qdb_blamed_members(verdict) & ~run->authors;
-	QdbMemberSet to_mark = blamed & ~run->report->asked_to_mark;
+	/* A mark destroys nothing, and keeps an author that is wrong from spreading its page. */
+	QdbMemberSet to_mark = (qdb_blamed_members(verdict) | verdict->authors) & ~run->report->asked_to_mark;
 
 	if (qdb_is_left_to_page_repair(page))
 		to_mark &= ~verdict->unreadable;
-	run->blamed |= blamed;
+	run->blamed |= qdb_blamed_members(verdict);
 	run->authors |= verdict->authors;
 	if (page->format == QDB_FORMAT_OPAQUE || verdict->unconfirmed != 0)
 		run->pages_only_read++;
@@ -194,7 +193,8 @@ put_finding(StringInfo out, const QdbRun *run, const Finding *finding)
 static const char *
 result_of(const QdbRun *run, QdbMemberSet members)
 {
-	if (members & run->blamed)
+	/* The files that an author lacks may be those of the wrong copy. */
+	if (members & run->blamed & ~run->authors)
 		return "differs";
 	if (members & run->undecided)
 		return "undecided";

@@ -41,7 +41,7 @@ typedef struct QdbRun
 	QdbMemberSet active;		/* empty if the primary has failed */
 	QdbMemberSet blamed;
 	QdbMemberSet undecided;
-	QdbMemberSet authors;		/* in any verdict so far */
+	QdbMemberSet authors;		/* in any verdict */
 	QdbMemberSet incomplete;	/* something of theirs was not compared */
 	QdbMemberSet marked;		/* by this run or an earlier one */
 	QdbMemberSet recloning;

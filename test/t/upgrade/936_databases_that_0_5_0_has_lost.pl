@@ -91,11 +91,19 @@ for my $i (2, 3, 1)
 }
 for my $primary (2, 1)
 {
-	$c->promote($primary) if $c->await_primary != $primary;
+	if ($c->await_primary != $primary)
+	{
+		unlink $c->file(1, 'quantadb/differs') or die "could not remove the mark: $!";
+		$c->stop(1);
+		$c->start(1);
+		$c->catch_up;
+		$c->promote(1);
+	}
 	await_members($c);
 	$report = verify($c, 1, '--repair');
-	like(outcome($report), qr/^2 undecided /, "with n$primary as the primary, n1 is neither blamed nor marked");
+	like(outcome($report), qr/^2 undecided[*] /, "with n$primary as the primary, n1 is marked, but not blamed");
 	like($report->{repair_refused}, qr/cannot tell/, 'and not cloned');
+	is($c->orders(1, @databases), 1000, 'it has the rows');
 }
 follow_procedure(@databases);
 
