@@ -28,6 +28,7 @@
 #include "postmaster/bgwriter.h"
 #include "utils/wait_event.h"
 
+#include "base/datadir/damage.h"
 #include "base/settings/limit_change.h"
 #include "core/wal/database_copy.h"
 #include "failover/database_copy.h"
@@ -98,7 +99,7 @@ database_updated_in_place(XLogReaderState *record)
 }
 
 /*
- * Returns the database whose files the record changes, or 0.  DROP DATABASE removes the files before it logs that,
+ * Returns the database whose rows the record can change, or 0.  DROP DATABASE removes the files before it logs that,
  * but it has marked the database as invalid by then.  The other changes without a block follow one to a catalog.
  */
 static Oid
@@ -108,6 +109,8 @@ changed_database(XLogReaderState *record)
 	ForkNumber	fork;
 	BlockNumber block;
 
+	if (is_record(record, RM_XLOG_ID, XLOG_FPI_FOR_HINT))
+		return InvalidOid;
 	if (is_record(record, RM_DBASE_ID, XLOG_DBASE_DROP))
 		return ((const xl_dbase_drop_rec *) XLogRecGetData(record))->db_id;
 	if (is_record(record, RM_SMGR_ID, XLOG_SMGR_TRUNCATE))
@@ -119,22 +122,33 @@ changed_database(XLogReaderState *record)
 	return locator.dbOid;
 }
 
-/* Of several copies of one template, the first is also the first to be outdated. */
 static List *
 add_copy(List *copies, XLogReaderState *record)
 {
 	const xl_dbase_create_file_copy_rec *logged = (const xl_dbase_create_file_copy_rec *) XLogRecGetData(record);
-	QdbDatabaseCopy copy = {record->ReadRecPtr, logged->src_db_id, logged->src_db_id == logged->db_id};
+	QdbDatabaseCopy *copy = palloc(sizeof(QdbDatabaseCopy));
+
+	*copy = (QdbDatabaseCopy) {record->ReadRecPtr, logged->src_db_id, logged->db_id, logged->tablespace_id};
+	return lappend(copies, copy);
+}
+
+/* It does not matter what a directory has contained if replay removes it again. */
+static List *
+forget_dropped(List *copies, const xl_dbase_drop_rec *drop)
+{
 	ListCell   *cell;
 
-	foreach(cell, copies)
+	for (int i = 0; i < drop->ntablespaces; i++)
 	{
-		const QdbDatabaseCopy *earlier = lfirst(cell);
+		foreach(cell, copies)
+		{
+			const QdbDatabaseCopy *copy = lfirst(cell);
 
-		if (earlier->source == copy.source && earlier->is_move == copy.is_move)
-			return copies;
+			if (copy->target == drop->db_id && copy->tablespace == drop->tablespace_ids[i])
+				copies = foreach_delete_current(copies, cell);
+		}
 	}
-	return lappend(copies, memcpy(palloc(sizeof(copy)), &copy, sizeof(copy)));
+	return copies;
 }
 
 XLogRecPtr
@@ -142,33 +156,40 @@ qdb_find_outdated_copy(QdbWalPath *path, XLogRecPtr from, XLogRecPtr upto)
 {
 	XLogReaderState *reader = qdb_wal_reader(path);
 	List	   *copies = NIL;
-	XLogRecPtr	outdated = InvalidXLogRecPtr;
+	List	   *sources = NIL;
+	ListCell   *cell;
 	char	   *message;
 
 	XLogBeginRead(reader, from);
-	while (outdated == InvalidXLogRecPtr && reader->EndRecPtr < upto && XLogReadRecord(reader, &message) != NULL)
+	while (reader->EndRecPtr < upto && XLogReadRecord(reader, &message) != NULL)
 	{
-		QdbCopyEvent event;
-		ListCell   *cell;
+		QdbCopyEvent event = {redo_point_of(reader), is_forced_commit(reader), changed_database(reader)};
 
 		CHECK_FOR_INTERRUPTS();
-		if (is_record(reader, RM_DBASE_ID, XLOG_DBASE_CREATE_FILE_COPY))
-			copies = add_copy(copies, reader);
-		if (copies == NIL)
-			continue;
-		event = (QdbCopyEvent) {redo_point_of(reader), is_forced_commit(reader), changed_database(reader)};
-		foreach(cell, copies)
+		if (event.redo != InvalidXLogRecPtr || event.is_forced_commit ||
+			list_member_oid(sources, event.changed_database))
 		{
-			QdbDatabaseCopy *copy = lfirst(cell);
-
-			if (qdb_advance_copy(copy, &event) == QDB_COPY_OUTDATED)
-				outdated = copy->lsn;
+			foreach(cell, copies)
+				qdb_advance_copy(lfirst(cell), &event);
+		}
+		if (is_record(reader, RM_DBASE_ID, XLOG_DBASE_DROP))
+			copies = forget_dropped(copies, (const xl_dbase_drop_rec *) XLogRecGetData(reader));
+		else if (is_record(reader, RM_DBASE_ID, XLOG_DBASE_CREATE_FILE_COPY))
+		{
+			copies = add_copy(copies, reader);
+			sources = list_append_unique_oid(sources, ((const QdbDatabaseCopy *) llast(copies))->source);
 		}
 	}
-	list_free_deep(copies);
 	qdb_wal_reader_free(reader);
 	qdb_raise_read_error(path);
-	return outdated;
+	foreach(cell, copies)
+	{
+		const QdbDatabaseCopy *copy = lfirst(cell);
+
+		if (copy->stage == QDB_COPY_OUTDATED)
+			return copy->lsn;
+	}
+	return InvalidXLogRecPtr;
 }
 
 /* ---- replay ---- */
@@ -185,7 +206,7 @@ refuse_outdated_copy(XLogReaderState *record)
 	QdbWalPath *path;
 	XLogRecPtr	outdated;
 
-	if (has_looked || reachedConsistency || !qdb_shared->member || !qdb_may_be_repaired())
+	if (has_looked || !qdb_may_be_repaired())
 		return;
 	has_looked = true;
 	path = qdb_local_wal_path(qdb_newest_timeline(control->checkPointCopy.ThisTimeLineID));
@@ -196,12 +217,30 @@ refuse_outdated_copy(XLogReaderState *record)
 		ereport(FATAL, (errcode(ERRCODE_DATA_CORRUPTED), errmsg(QDB_OUTDATED_COPY_WHY, LSN_FORMAT_ARGS(outdated))));
 }
 
+/* Where a backup ends is not known yet, and no clone can help a restore.  A standby gets one if it joins. */
+static void
+note_copy_in_backup(XLogReaderState *record)
+{
+	const xl_dbase_create_file_copy_rec *logged = (const xl_dbase_create_file_copy_rec *) XLogRecGetData(record);
+
+	if (qdb_control_file()->backupStartPoint == InvalidXLogRecPtr)
+		return;
+	ereport(WARNING,
+			(errmsg("[storage] database %u was copied or moved during this backup, and may lack rows", logged->db_id),
+			 errhint("Check its contents, or use another backup. If this server joins a cluster, it is cloned.")));
+	if (!qdb_place_file(QDB_DOUBTFUL_COPY_FILE, ""))
+		ereport(FATAL, (errcode_for_file_access(), errmsg("could not write file \"%s\"", QDB_DOUBTFUL_COPY_FILE)));
+}
+
 static void
 redo_database(XLogReaderState *record)
 {
 	if (is_record(record, RM_DBASE_ID, XLOG_DBASE_CREATE_FILE_COPY) && IsUnderPostmaster && ArchiveRecoveryRequested)
 	{
-		refuse_outdated_copy(record);
+		if (!reachedConsistency && qdb_shared->member)
+			refuse_outdated_copy(record);
+		else if (!reachedConsistency)
+			note_copy_in_backup(record);
 		last_copy = record->ReadRecPtr;
 	}
 	next_database->rm_redo(record);

@@ -33,6 +33,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/file.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/halt.h"
 #include "failover/wal_files.h"
@@ -146,8 +147,12 @@ qdb_prepare_halt(bool needs_grants)
 	bool		cloned = qdb_file_exists(QDB_CLONE_DONE) && qdb_file_exists(BACKUP_LABEL_FILE);
 
 	if (cloned)
+	{
 		(void) qdb_remove_file(FAILED_FILE);
-	qdb_redo_has_failed = access(FAILED_FILE, F_OK) == 0 || errno != ENOENT;
+		(void) qdb_remove_file(QDB_DOUBTFUL_COPY_FILE);
+	}
+	qdb_redo_has_failed = qdb_file_presence(FAILED_FILE) != QDB_ABSENT ||
+		qdb_file_presence(QDB_DOUBTFUL_COPY_FILE) != QDB_ABSENT;
 	if (halted && cloned)
 	{
 		failures->next_clone_us = qdb_now_us() + qdb_failure_delay_us(++failures->clones);

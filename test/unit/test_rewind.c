@@ -82,11 +82,11 @@ segments_change_as_their_sizes_say(void)
 static bool
 is_outdated(bool is_move, const char *records)
 {
-	QdbDatabaseCopy copy = {.lsn = 100,.source = 5,.is_move = is_move};
+	QdbDatabaseCopy copy = {.lsn = 100,.source = 5,.target = is_move ? 5 : 7};
 
 	for (const char *r = records; *r != '\0'; r++)
-		(void) qdb_advance_copy(&copy, &(QdbCopyEvent) {*r == 'c' ? 150 : *r == 'e' ? 50 : 0, *r == 'f',
-								*r <= '9' ? *r - '0' : 0});
+		qdb_advance_copy(&copy, &(QdbCopyEvent) {*r == 'c' ? 150 : *r == 'e' ? 50 : 0, *r == 'f',
+						 *r <= '9' ? *r - '0' : 0});
 	return copy.stage == QDB_COPY_OUTDATED;
 }
 

@@ -16,6 +16,10 @@
 #include "access/xlogdefs.h"
 
 #define QDB_DAMAGED_DIR			QDB_DIR "/damaged"
+
+/* An empty file: this server has replayed the copy of a database while it recovered from a base backup (I35). */
+#define QDB_DOUBTFUL_COPY_FILE	"quantadb.doubtful_copy"
+
 #define QDB_MAX_DAMAGE_EVENTS	16
 #define QDB_REDO_FAILED_WHY		"a WAL record could not be applied to this node's data"
 

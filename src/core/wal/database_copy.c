@@ -11,7 +11,7 @@
  */
 #include "core/wal/database_copy.h"
 
-QdbCopyStage
+void
 qdb_advance_copy(QdbDatabaseCopy *copy, const QdbCopyEvent *event)
 {
 	if (copy->stage == QDB_COPY_LOGGED && event->redo > copy->lsn)
@@ -19,9 +19,8 @@ qdb_advance_copy(QdbDatabaseCopy *copy, const QdbCopyEvent *event)
 	else if (copy->stage == QDB_COPY_CHECKPOINTED && event->is_forced_commit)
 	{
 		/* A move removes its source after the commit, and logs that only afterward. */
-		copy->stage = copy->is_move ? QDB_COPY_OUTDATED : QDB_COPY_COMMITTED;
+		copy->stage = copy->source == copy->target ? QDB_COPY_OUTDATED : QDB_COPY_COMMITTED;
 	}
 	else if (copy->stage == QDB_COPY_COMMITTED && event->changed_database == copy->source)
 		copy->stage = QDB_COPY_OUTDATED;
-	return copy->stage;
 }

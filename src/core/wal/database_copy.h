@@ -23,7 +23,8 @@ typedef struct QdbDatabaseCopy
 {
 	uint64_t	lsn;
 	uint32_t	source;			/* database */
-	bool		is_move;		/* to another tablespace */
+	uint32_t	target;			/* the same if it moves */
+	uint32_t	tablespace;		/* of the target */
 	QdbCopyStage stage;
 } QdbDatabaseCopy;
 
@@ -35,7 +36,6 @@ typedef struct QdbCopyEvent
 	uint32_t	changed_database;
 } QdbCopyEvent;
 
-/* Returns the new stage. */
-extern QdbCopyStage qdb_advance_copy(QdbDatabaseCopy *copy, const QdbCopyEvent *event);
+extern void qdb_advance_copy(QdbDatabaseCopy *copy, const QdbCopyEvent *event);
 
 #endif							/* QDB_CORE_DATABASE_COPY_H */

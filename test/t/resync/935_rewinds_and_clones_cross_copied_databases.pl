@@ -45,8 +45,12 @@ sub clone_across
 sub copy_template
 {
 	my ($primary, $name) = @_;
+	$c->change($primary, 'template', "CREATE TABLE unread_$name AS SELECT 1");
 	$c->sql($primary, $_) for "CREATE DATABASE $name TEMPLATE template STRATEGY FILE_COPY",
-	  'CREATE DATABASE brief TEMPLATE template STRATEGY FILE_COPY', 'DROP DATABASE brief';
+	  "CREATE DATABASE brief TEMPLATE $name STRATEGY FILE_COPY", 'DROP DATABASE brief';
+
+	# The read logs an image for its hint bits, and the insertion changes the source of a copy that is gone.
+	$c->in_database($primary, 'template', "TABLE unread_$name");
 	return $c->change($primary, $name, 'INSERT INTO orders VALUES (0)');
 }
 
