@@ -10,11 +10,14 @@ SET LOCAL quote_all_identifiers = off;
 
 -- The event triggers would refuse changes of the internal tables.  The last part creates them again.
 DROP EVENT TRIGGER quantadb_begin_ddl;
-DROP EVENT TRIGGER quantadb_check_ddl;
-DROP EVENT TRIGGER quantadb_check_drop;
 DROP EVENT TRIGGER quantadb_check_index;
 DROP EVENT TRIGGER quantadb_check_rewrite;
-DROP EVENT TRIGGER quantadb_replicate_ddl;
+DROP EVENT TRIGGER quantadb_check_rights;
+DROP EVENT TRIGGER "!quantadb_drop_1";
+DROP EVENT TRIGGER "!quantadb_drop_2";
+DROP EVENT TRIGGER "!quantadb_drop_3";
+DROP EVENT TRIGGER "!quantadb_end_1";
+DROP EVENT TRIGGER "!quantadb_end_2";
 
 -- Replacing a view locks it.  The workers and the peers read the views in another order, so we take all those locks
 -- at once, and give them up before a deadlock is detected.  LOCK would also lock the tables of a view.
