@@ -169,8 +169,8 @@ qdb_find_outdated_copy(QdbWalPath *path, XLogRecPtr from, XLogRecPtr upto)
 		if (event.redo != InvalidXLogRecPtr || event.is_forced_commit ||
 			list_member_oid(sources, event.changed_database))
 		{
-			foreach(cell, copies)
-				qdb_advance_copy(lfirst(cell), &event);
+			for (int i = 0; i < list_length(copies); i++)
+				qdb_advance_copy(list_nth(copies, i), &event);
 		}
 		if (is_record(reader, RM_DBASE_ID, XLOG_DBASE_DROP))
 			copies = forget_dropped(copies, (const xl_dbase_drop_rec *) XLogRecGetData(reader));

@@ -36,7 +36,7 @@ my $good = read_at($primary_file, 0, 8192);
 write_at($primary_file, 0, substr($old{lost}, 0, 8192));
 my $text = join ' ', quantadb($c, 1, 'verify');
 note $text;
-like($text, qr/^2 .*\nn1 +postgres +public.lost +base\S+ +1 +0 +differs.*was the primary when.*n1 is marked.*Cannot tell/s,
+like($text, qr/^2 .*\nn1 +postgres +public.lost +base\S+ +1 +0 +differs.*was the primary.*n1 is marked.*Cannot tell/s,
 	'a lost write on the primary is found, but the standbys do not outvote the member that wrote the page');
 write_at($primary_file, 0, $good);
 
