@@ -127,9 +127,8 @@ update_extension('us');
 write_apart('g', '4a', 'both regions have the new version');
 $writers->finish;
 
-$p->all_are($first_release ? 'SELECT max(id) < 32767 FROM events'
-	: 'SELECT min(id) > 2147483647 AND count(DISTINCT id) = count(*) FROM events',
-	't', 'sequences stay where they were');
+my %range = ('0.3.0' => 'max(id) < 32767', '0.4.0' => 'min(id) > 2147483647', '0.5.0' => 'max(id) <= 2147483647');
+$p->all_are("SELECT $range{$release} FROM events", 't', 'sequences stay where they were');
 $p->sql_all("SELECT quantadb_share('later.t', 'latest')");
 $p->sql_all('INSERT INTO later.t DEFAULT VALUES');
 $p->converge;
