@@ -128,7 +128,8 @@ write_apart('g', '4a', 'both regions have the new version');
 $writers->finish;
 
 my %range = ('0.3.0' => 'max(id) < 32767', '0.4.0' => 'min(id) > 2147483647', '0.5.0' => 'max(id) <= 2147483647');
-$p->all_are("SELECT $range{$release} FROM events", 't', 'sequences stay where they were');
+my $distinct = $first_release ? '' : 'AND count(DISTINCT id) = count(*)';
+$p->all_are("SELECT $range{$release} $distinct FROM events", 't', 'sequences stay where they were');
 $p->sql_all("SELECT quantadb_share('later.t', 'latest')");
 $p->sql_all('INSERT INTO later.t DEFAULT VALUES');
 $p->converge;
