@@ -31,11 +31,12 @@ sub slot_after_some_turns
 	return $c->sql($p, "SELECT restart_lsn FROM pg_replication_slots WHERE slot_name = 'quantadb_members'");
 }
 
-# Neither standby receives anything.
-my @receivers = stop_receivers($fast, $slow);
-my $needed = $c->sql($p, 'SELECT min(flush_lsn) FROM quantadb_replication');
+# Neither standby receives anything.  The one that stops last is the quorum, and its last answer can arrive late.
+my @receivers = stop_receivers($slow);
+$c->sql($p, 'INSERT INTO small VALUES (0); DELETE FROM small');
+push @receivers, $c->stop_idle_process($fast, 'walreceiver');
 $c->sql($p, q{SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()}) for 1 .. 7;
-is($c->sql($p, "SELECT '" . slot_after_some_turns() . "'::pg_lsn <= '$needed'"), 't',
+is($c->sql($p, "SELECT '" . slot_after_some_turns() . "'::pg_lsn <= max(flush_lsn) FROM quantadb_replication"), 't',
 	'WAL that no majority has is kept');
 $c->sql($p, 'CHECKPOINT');
 
@@ -66,7 +67,7 @@ is($c->sql($p, "SELECT event FROM quantadb_journal WHERE event ~ 'clone|wal_rele
 # One standby receives nothing.
 $c->sql($p, 'TRUNCATE t');
 @receivers = stop_receivers($slow);
-$needed = $c->sql($p, 'SELECT pg_current_wal_flush_lsn()');
+my $needed = $c->sql($p, 'SELECT pg_current_wal_flush_lsn()');
 $writer->put(query("INSERT INTO t $rows"));
 is($writer->answer, 'C:INSERT 0 40000 Z:I', 'a load completes without the slower voter');
 $c->sql_becomes($p, "SELECT restart_lsn > '$needed' FROM pg_replication_slots WHERE slot_name = 'quantadb_members'",
