@@ -29,13 +29,10 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "access/xlogreader.h"
-#include "access/xlogrecord.h"
 #include "access/xlogrecovery.h"
 #include "base/datadir/floor.h"
 #include "catalog/pg_control.h"
@@ -44,6 +41,7 @@
 #include "failover/failover.h"
 #include "failover/halt.h"
 #include "failover/own_wal.h"
+#include "failover/record_scan.h"
 #include "failover/wal_files.h"
 #include "miscadmin.h"
 #include "server/replay.h"
@@ -60,115 +58,32 @@ typedef enum ScanKind
 	SCAN_AGAIN					/* skips nothing, and syncs nothing */
 } ScanKind;
 
-/* What the page callback of one reader works with. */
-typedef struct ScanSource
-{
-	const QdbState *state;
-	TimeLineID	timeline;		/* the one to read */
-	int			fd;				/* -1: none open */
-	TimeLineID	open_timeline;
-	XLogSegNo	open_segno;
-} ScanSource;
-
 /* The errno of a read that failed during the current call of find_end(), or 0. */
 static int	read_failure;
 
 /* After a failed fsync, the next one succeeds without writing the pages (rewrite_segment.c). */
 static bool sync_failed = false;
 
-/*
- * Opens a segment of the timeline.  A timeline's files begin with the segment of
- * its fork, so an older one is looked for in its ancestors.
- */
-static bool
-open_segment(ScanSource *source, XLogSegNo segno)
-{
-	TimeLineID	timeline = source->timeline;
-	const QdbGrant *grant;
-
-	if (source->fd >= 0 && source->open_segno == segno)
-		return true;
-	if (source->fd >= 0)
-		close(source->fd);
-	for (;;)
-	{
-		char		path[MAXPGPATH];
-
-		XLogFilePath(path, timeline, segno, wal_segment_size);
-		source->fd = open(path, O_RDONLY | PG_BINARY | O_CLOEXEC);
-		if (source->fd >= 0)
-			break;
-		if (errno != ENOENT)
-			read_failure = errno;
-		grant = qdb_grant_of_timeline(source->state, timeline);
-		if (!qdb_grant_has_parent(grant) || segno >= grant->fork / wal_segment_size)
-			return false;
-		timeline = grant->parent_timeline;
-	}
-	source->open_timeline = timeline;
-	source->open_segno = segno;
-	return true;
-}
-
-static int
-read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr target, char *buffer)
-{
-	ScanSource *source = reader->private_data;
-	ssize_t		length;
-
-	if (!open_segment(source, page / wal_segment_size))
-		return -1;
-	length = pg_pread(source->fd, buffer, XLOG_BLCKSZ, page % wal_segment_size);
-	if (length < 0)
-		read_failure = errno;
-	if (length != XLOG_BLCKSZ)
-		return -1;
-	reader->seg.ws_tli = source->open_timeline;
-	return XLOG_BLCKSZ;
-}
-
-static XLogReaderState *
-begin_scan(ScanSource *source, const QdbState *state, TimeLineID timeline)
-{
-	XLogReaderState *reader;
-
-	memset(source, 0, sizeof(*source));
-	source->state = state;
-	source->timeline = timeline;
-	source->fd = -1;
-	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), source);
-	if (reader == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	reader->system_identifier = GetSystemIdentifier();
-	return reader;
-}
-
 static void
-end_scan(XLogReaderState *reader)
+end_scan(QdbRecordScan *scan)
 {
-	ScanSource *source = reader->private_data;
-
-	if (source->fd >= 0)
-		close(source->fd);
-	source->fd = -1;
-	XLogReaderFree(reader);
+	qdb_end_record_scan(scan);
+	if (scan->read_error != 0)
+		read_failure = scan->read_error;
 }
 
 /* Does the record at prev end at start? */
 static bool
 is_predecessor(const QdbState *state, TimeLineID timeline, XLogRecPtr prev, XLogRecPtr start)
 {
-	ScanSource	source;
-	XLogReaderState *reader;
-	char	   *message;
+	QdbRecordScan scan;
 	bool		found;
 
-	if (!XRecOffIsValid(prev) || prev >= start)
+	if (!XRecOffIsValid(prev) || prev != MAXALIGN64(prev) || prev >= start)
 		return false;
-	reader = begin_scan(&source, state, timeline);
-	XLogBeginRead(reader, prev);
-	found = XLogReadRecord(reader, &message) != NULL && reader->EndRecPtr == start;
-	end_scan(reader);
+	qdb_begin_record_scan(&scan, state, timeline, prev);
+	found = qdb_next_record(&scan) && scan.check.end == start;
+	end_scan(&scan);
 	return found;
 }
 
@@ -181,29 +96,27 @@ static XLogRecPtr
 scan_within(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 			const QdbGrant *wanted, bool *found, int64 *budget)
 {
-	ScanSource	source;
-	XLogReaderState *reader = begin_scan(&source, state, timeline);
+	QdbRecordScan scan;
+	const QdbWalRecordHeader *record = &scan.check.record;
 	XLogRecPtr	end = start;
-	XLogRecord *record;
-	char	   *message;
 
 	if (found)
 		*found = false;
-	XLogBeginRead(reader, qdb_record_start(start));
-	while (*budget > 0 && (record = XLogReadRecord(reader, &message)) != NULL)
+	qdb_begin_record_scan(&scan, state, timeline, start);
+	while (*budget > 0 && qdb_next_record(&scan))
 	{
 		/* An epoch record is never stale, and the segment before its timeline may have been removed. */
-		if (end == start && !wanted && !is_predecessor(state, timeline, record->xl_prev, start))
+		if (end == start && !wanted && !is_predecessor(state, timeline, record->previous, start))
 			break;
-		end = reader->EndRecPtr;
-		*budget -= record->xl_tot_len;
-		if (wanted && qdb_begins_epoch(reader, wanted))
+		end = scan.check.end;
+		*budget -= record->length;
+		if (wanted && qdb_scan_begins_epoch(&scan, wanted))
 		{
 			*found = true;
 			break;
 		}
 	}
-	end_scan(reader);
+	end_scan(&scan);
 	return end;
 }
 
@@ -348,20 +261,18 @@ end_behind_holes(const QdbState *state, TimeLineID timeline, XLogRecPtr end)
 {
 	for (XLogSegNo segno = end / wal_segment_size + 1; segno <= end / wal_segment_size + 2; segno++)
 	{
-		ScanSource	source;
-		XLogReaderState *reader = begin_scan(&source, state, timeline);
-		char	   *message;
+		QdbRecordScan scan;
+		const QdbWalCheck *check = &scan.check;
 
-		if (qdb_find_next_record(reader, segno * wal_segment_size) != InvalidXLogRecPtr &&
-			XLogReadRecord(reader, &message) != NULL && reader->latestPageTLI == timeline &&
-			XLogRecGetPrev(reader) > qdb_record_start(end) && XLogRecGetPrev(reader) < segno * wal_segment_size)
+		if (qdb_seek_record(&scan, state, timeline, segno * wal_segment_size) && check->page.timeline == timeline &&
+			check->record.previous > qdb_record_start(end) && check->record.previous < segno * wal_segment_size)
 		{
 			do
-				end = reader->EndRecPtr;
-			while (XLogReadRecord(reader, &message) != NULL);
+				end = check->end;
+			while (qdb_next_record(&scan));
 			segno = end / wal_segment_size;
 		}
-		end_scan(reader);
+		end_scan(&scan);
 	}
 	return end;
 }
@@ -502,15 +413,12 @@ skip_to_floor(const QdbState *state, QdbWalMark reached)
 	for (uint64 distance = FLOOR_BYTES; earliest < floor.lsn; distance *= 4)
 	{
 		XLogRecPtr	from = floor.lsn - Min(distance, floor.lsn - earliest);
-		ScanSource	source;
-		XLogReaderState *reader = begin_scan(&source, state, floor.timeline);
-		char	   *message;
-		bool		found = qdb_find_next_record(reader, from) != InvalidXLogRecPtr &&
-			XLogReadRecord(reader, &message) != NULL && reader->EndRecPtr <= floor.lsn;
+		QdbRecordScan scan;
+		bool		found = qdb_seek_record(&scan, state, floor.timeline, from) && scan.check.end <= floor.lsn;
 
 		if (found)
-			reached = qdb_mark(floor.timeline, reader->EndRecPtr);
-		end_scan(reader);
+			reached = qdb_mark(floor.timeline, scan.check.end);
+		end_scan(&scan);
 		if (found || from == earliest)
 			break;
 	}

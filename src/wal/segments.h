@@ -9,23 +9,8 @@
 #define QDB_WAL_SEGMENTS_H
 
 #include "access/timeline.h"
-#include "access/xlog.h"
 
-#include "core/wal/check.h"
-
-static inline XLogRecPtr
-qdb_segment_start(XLogRecPtr position)
-{
-	return position - position % wal_segment_size;
-}
-
-static inline XLogRecPtr
-qdb_segment_end(XLogRecPtr position)
-{
-	return qdb_segment_start(position) + wal_segment_size;
-}
-
-extern const QdbWalFormat *qdb_wal_format(void);
+#include "base/datadir/wal_format.h"
 
 /* Reads within one file.  Returns the number of bytes; if they are too few, errno is set, to ENODATA at its end. */
 extern size_t qdb_read_segment(TimeLineID timeline, XLogRecPtr start, void *buffer, size_t length);

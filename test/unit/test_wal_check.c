@@ -177,11 +177,34 @@ a_stale_record_is_refused(void)
 	CHECK(!feed(&check, PAGE) && check.end == end);
 }
 
+static void
+records_are_taken_one_by_one(void)
+{
+	for (uint32_t shift = 0; shift < SEGMENT; shift += 7)
+	{
+		QdbWalCheck check = begin();
+		uint64_t	previous = 0;
+
+		generate(shift);
+		while (check.error == NULL && check.position < at)
+		{
+			CHECK(qdb_wal_header_is_valid(&check, check.position / PAGE * PAGE, wal + check.position / PAGE * PAGE));
+			if (!qdb_wal_check_record(&check, wal + check.position, PAGE - check.position % PAGE))
+				continue;
+			CHECK(check.position == check.end && (previous == 0 || check.record.previous == previous));
+			previous = check.last;
+		}
+		CHECK(check.error == NULL && check.end == at && check.last == last);
+		CHECK(!qdb_wal_header_is_valid(&check, 2 * SEGMENT, wal + SEGMENT));
+	}
+}
+
 static const Test tests[] = {
 	TEST(valid_wal_passes_in_any_pieces),
 	TEST(no_record_from_a_flipped_bit_on_is_safe),
 	TEST(a_check_can_begin_inside_a_record),
 	TEST(a_stale_record_is_refused),
+	TEST(records_are_taken_one_by_one),
 };
 
 int

@@ -61,10 +61,10 @@ qdb_wal_check_retry(QdbWalCheck *check)
 }
 
 static const char *
-judge_page(const QdbWalCheck *check, uint64_t address, bool first)
+judge_page(const QdbWalCheck *check, const QdbWalPageHeader *page, uint64_t address)
 {
-	const QdbWalPageHeader *page = &check->page;
 	const QdbWalFormat *format = &check->format;
+	bool		first = (address & (format->segment_size - 1)) == 0;
 
 	if (page->magic != format->magic || page->address != address || (page->flags & ~format->all_flags) != 0 ||
 		((page->flags & QDB_WAL_LONG_HEADER) != 0) != first)
@@ -76,6 +76,15 @@ judge_page(const QdbWalCheck *check, uint64_t address, bool first)
 		(address >= check->timeline_begin && page->timeline != check->timeline))
 		return "incorrect timeline in a page header";
 	return NULL;
+}
+
+bool
+qdb_wal_header_is_valid(const QdbWalCheck *check, uint64_t address, const void *page)
+{
+	QdbWalPageHeader header;
+
+	memcpy(&header, page, sizeof(header));
+	return judge_page(check, &header, address) == NULL;
 }
 
 static const char *
@@ -170,7 +179,7 @@ take_bytes(QdbWalCheck *check, const uint8_t *bytes, size_t length)
 		length = least(length, header - offset);
 		memcpy((uint8_t *) &check->page + offset, bytes, length);
 		check->position += length;
-		if (offset + length == header && (check->error = judge_page(check, address, first)) == NULL)
+		if (offset + length == header && (check->error = judge_page(check, &check->page, address)) == NULL)
 			check->error = enter_page(check, address);
 	}
 	if (check->error != NULL || check->position != check->skip_to)
@@ -230,6 +239,23 @@ qdb_wal_check(QdbWalCheck *check, const void *bytes, size_t length)
 		 !qdb_record_hides_end(check->start, (const uint8_t *) bytes + (check->start - base), check->done)))
 		check->safe = check->position;
 	return true;
+}
+
+bool
+qdb_wal_check_record(QdbWalCheck *check, const void *bytes, size_t length)
+{
+	uint64_t	base = check->position;
+	uint64_t	end = check->end;
+
+	while (check->error == NULL && check->end == end && check->position < base + length)
+	{
+		take_bytes(check, (const uint8_t *) bytes + (check->position - base), base + length - check->position);
+
+		/* Padding, which fills the segment after a switch, need not be read. */
+		if (check->error == NULL && check->skip_to != 0)
+			take_bytes(check, bytes, check->skip_to - check->position);
+	}
+	return check->end != end;
 }
 
 bool

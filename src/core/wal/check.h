@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* PostgreSQL's XLogLongPageHeaderData and XLogRecord.  wal/segments.c compares the layouts. */
+/* PostgreSQL's XLogLongPageHeaderData and XLogRecord.  wal_format.c compares the layouts. */
 typedef struct QdbWalPageHeader
 {
 	uint16_t	magic;
@@ -66,6 +66,8 @@ typedef struct QdbWalCheck
 	uint64_t	safe;			/* no record that is yet to be checked ends at or before this */
 	uint64_t	unused_from;	/* first byte after the latest segment switch record, or 0 */
 	const char *error;			/* NULL while all is valid */
+	QdbWalPageHeader page;		/* the latest that was met */
+	QdbWalRecordHeader record;	/* of the record that is being checked, or has just ended */
 
 	/* Private. */
 	bool		seeking;		/* "end" is the start of a page, which may continue a record */
@@ -75,8 +77,6 @@ typedef struct QdbWalCheck
 	uint64_t	skip_to;		/* end of its padding, once it is complete; else 0 */
 	uint32_t	done;			/* bytes of it so far */
 	uint32_t	crc;
-	QdbWalPageHeader page;
-	QdbWalRecordHeader record;
 } QdbWalCheck;
 
 /* Begins between two records. */
@@ -90,6 +90,12 @@ extern void qdb_wal_check_retry(QdbWalCheck *check);
 
 /* Takes the bytes at "position".  Returns false after an error; the damage is between "end" and "position". */
 extern bool qdb_wal_check(QdbWalCheck *check, const void *bytes, size_t length);
+
+/* The same, but stops where a valid record ends, and returns true only then.  That can be beyond the bytes. */
+extern bool qdb_wal_check_record(QdbWalCheck *check, const void *bytes, size_t length);
+
+/* Judges the header of a whole page by itself. */
+extern bool qdb_wal_header_is_valid(const QdbWalCheck *check, uint64_t address, const void *page);
 
 /* Call where a flush ended.  That is never inside both a record and a page (postgres.md 106). */
 extern bool qdb_wal_check_flushed(QdbWalCheck *check);
