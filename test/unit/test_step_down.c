@@ -173,6 +173,10 @@ a_successor_must_be_better(void)
 
 	begin(3);
 	CHECK(steps_down(QDB_TROUBLE_PACKET_LOSS));
+	view.peers[2].streaming = fitness[2].awaits_wal = false;
+	view.peers[2].sidelined = true;
+	CHECK(!steps_down(QDB_TROUBLE_PACKET_LOSS));
+	view.peers[2].sidelined = false;
 	fitness[1].well_connected = fitness[2].well_connected = false;
 	CHECK(!steps_down(QDB_TROUBLE_PACKET_LOSS));
 

@@ -61,6 +61,7 @@ view_self(QdbPeerView *view, const QdbGrant *last)
 	view->wal_end = qdb_co.wal_end;
 	view->why_not = qdb_co.why_not;
 	view->streaming = qdb_shared->node_state == QDB_NODE_REPLICA;
+	view->sidelined = qdb_shared->node_state == QDB_NODE_STANDBY;
 	view->wal_damaged = qdb_wal_is_damaged();
 	view->lost_floor = qdb_has_lost_floor();
 	view->boot = qdb_co.self.boot;
@@ -99,6 +100,7 @@ view_peer(QdbPeerView *view, const QdbPeer *peer, const QdbGrant *last)
 		view->wal_end = Max(peer->wal_end, peer->primary_wal_end);
 	view->why_not = peer->why_not;
 	view->streaming = strcmp(peer->state, "replica") == 0;
+	view->sidelined = strcmp(peer->state, "standby") == 0;
 	view->wal_damaged = peer->wal_damaged;
 	view->lost_floor = peer->lost_floor;
 	view->unheard = report != NULL && peer->told_boot < report->boot;

@@ -38,6 +38,7 @@ typedef struct QdbPeerView
 								 * keeps; 0 unknown */
 
 	bool		streaming;		/* it receives WAL of the current primary */
+	bool		sidelined;		/* it cannot stream before a rewind, a clone or a repair */
 	bool		wal_damaged;	/* it cannot read the WAL that it reports (I29) */
 	bool		lost_floor;		/* it may have acknowledged more than it reports (I29) */
 	bool		unheard;		/* the boot that reported has not said whether that is so */

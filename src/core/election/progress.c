@@ -105,7 +105,10 @@ later(int64_t a, int64_t b)
 	return b == 0 || a > b ? a : b;
 }
 
-/* Another election would restart the elected node, and any rewind or clone, but speed up no voter. */
+/*
+ * Another election would restart the elected node, and any rewind or clone, but speed up no voter.
+ * It helps only if the voters that are ready for it are a majority.
+ */
 int64_t
 qdb_opening_moved_us(const QdbState *state, const QdbLeaderView *view, const QdbGrant *grant)
 {
@@ -127,10 +130,10 @@ qdb_opening_moved_us(const QdbState *state, const QdbLeaderView *view, const Qdb
 		moved_us = peer->rewound_us;
 		if (is_promoted && member->id != grant->holder && !has_confirmed(peer, grant))
 			moved_us = later(moved_us, peer->advanced_us);
-		if (moved_us == 0 || view->now_us - moved_us >= (int64_t) state->settings.open_ms * 1000)
-			idle[n++] = member->id;
-		else
+		if (moved_us != 0 && view->now_us - moved_us < (int64_t) state->settings.open_ms * 1000)
 			latest = later(latest, moved_us);
+		else if (!peer->sidelined)
+			idle[n++] = member->id;
 	}
 	return qdb_is_majority(state, idle, n) ? own : latest;
 }

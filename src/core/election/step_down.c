@@ -35,7 +35,7 @@ would_acknowledge(const QdbPeerView *peer, const QdbPeerFitness *fitness, QdbTro
 {
 	if (trouble == QDB_TROUBLE_COMMITS)
 		return fitness->awaits_wal || (peer->streaming && peer->wal_end > quorum);
-	return peer->streaming || fitness->awaits_wal || trouble == QDB_TROUBLE_PACKET_LOSS;
+	return peer->streaming || fitness->awaits_wal || (trouble == QDB_TROUBLE_PACKET_LOSS && !peer->sidelined);
 }
 
 bool
