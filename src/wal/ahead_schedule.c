@@ -28,22 +28,26 @@
 
 #define RETRY_US	(500 * 1000)
 
+static QdbSharedTarget started_for;
+
+static bool
+has_tried_target(void)
+{
+	return started_for.epoch == qdb_shared->target.epoch && started_for.donor == qdb_shared->target.donor;
+}
+
 static void
 start_worker(void)
 {
 	static const QdbWorker receiver = {"quantadb walreceiver", "qdb_ahead_main", BgWorkerStart_PostmasterStart};
 	static BackgroundWorkerHandle *worker = NULL;
-	static QdbSharedTarget started_for;
 	static int64 started_us = 0;
 	static bool warned = false;
-	const QdbSharedTarget *target = &qdb_shared->target;
 	bool		started;
 
-	if (qdb_worker_is_running(&worker) ||
-		(started_for.epoch == target->epoch && started_for.donor == target->donor &&
-		 qdb_now_us() - started_us < RETRY_US))
+	if (qdb_worker_is_running(&worker) || (has_tried_target() && qdb_now_us() - started_us < RETRY_US))
 		return;
-	started_for = *target;
+	started_for = qdb_shared->target;
 	started_us = qdb_now_us();
 	started = qdb_start_worker(&receiver, &worker);
 	if (!started && !warned)
@@ -79,12 +83,10 @@ qdb_ahead_tick(const QdbState *state)
 	if (gap_begin_us == 0)
 		gap_begin_us = qdb_now_us();
 	gap.length_us = qdb_now_us() - gap_begin_us;
+	gap.keeps_requesting = GetCurrentReplayRecPtr(NULL) == replayed && labs((long) (time(NULL) - requested)) <= 1;
+	gap.has_tried = has_tried_target();
 	if (qdb_shared->target.epoch == 0 || qdb_is_witness() || !qdb_counts_as_voter(state, qdb_shared->identity.member) ||
 		qdb_worker_shutdown_requested() || !qdb_ahead_is_due(&gap))
-		return;
-
-	/* At a damaged record, replay ends each walreceiver at once.  The repair depends on that (postgres.md 107). */
-	if (GetCurrentReplayRecPtr(NULL) == replayed && labs((long) (time(NULL) - requested)) <= 1)
 		return;
 	if (waiting != 0)
 		(void) kill(waiting, SIGTERM);

@@ -31,9 +31,6 @@ sub outage_after
 	my ($table, $prepare) = @_;
 	my $old = $c->primary;
 	$c->sql($old, "CREATE TABLE $table (x bigint PRIMARY KEY)");
-
-	# The first 2 s of a stream are a case of their own; see docs/operate/failover-time.md.
-	sleep 2;
 	my @others = $prepare->($old);
 	my @clients = QuantaClient::start($c, 4, $table);
 	$c->wait_for(sub { scalar($c->acknowledged) >= 100 }, 60, '100 acknowledged rows');

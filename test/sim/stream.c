@@ -514,7 +514,9 @@ has_receiver(const SimNode * node)
 {
 	const QdbState *state = &node->shared->state;
 	const QdbGrant *grant = qdb_current_grant(state);
-	QdbReceiverGap gap = {sim.now_us - node->receiver.ended_us, true, grant == NULL || !grant->opened};
+	QdbReceiverGap gap = {
+		.length_us = sim.now_us - node->receiver.ended_us,.backlog = true,.no_primary = grant == NULL || !grant->opened
+	};
 
 	return node->applied >= node->disk.log.n ||
 		(!node->disk.identity.witness && qdb_counts_as_voter(state, node->disk.identity.member) &&

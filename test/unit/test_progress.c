@@ -142,6 +142,8 @@ other_progress_hides_no_stuck_primary(void)
 	n3->advanced_us = NOW - MS;
 	v.peers[0].connected = true;
 	CHECK(decide().kind == QDB_ACT_OPEN_EPOCH);
+	v.peers[0].sidelined = true;
+	CHECK(decide().kind == QDB_ACT_NONE && decide().waiting);
 	v.peers[0].connected = false;
 	n3->streaming = true;
 	CHECK(decide().kind == QDB_ACT_NONE);
@@ -206,10 +208,15 @@ the_position_follows_the_known_commit(void)
 static void
 receivers_change_only_for_a_reason(void)
 {
-	CHECK(qdb_ahead_is_due(&(QdbReceiverGap) {50 * MS, true, true}));
-	CHECK(!qdb_ahead_is_due(&(QdbReceiverGap) {50 * MS, true, false}));
-	CHECK(!qdb_ahead_is_due(&(QdbReceiverGap) {500 * MS, false, true}));
-	CHECK(qdb_ahead_is_due(&(QdbReceiverGap) {2000 * MS, false, false}));
+	QdbReceiverGap gap = {.length_us = 50 * MS,.backlog = true,.no_primary = true,.keeps_requesting = true};
+
+	CHECK(qdb_ahead_is_due(&gap));
+	gap.has_tried = true;
+	CHECK(!qdb_ahead_is_due(&gap));
+	CHECK(!qdb_ahead_is_due(&(QdbReceiverGap) {.length_us = 2000 * MS,.keeps_requesting = true}));
+	CHECK(!qdb_ahead_is_due(&(QdbReceiverGap) {.length_us = 50 * MS,.backlog = true}));
+	CHECK(!qdb_ahead_is_due(&(QdbReceiverGap) {.length_us = 500 * MS,.no_primary = true}));
+	CHECK(qdb_ahead_is_due(&(QdbReceiverGap) {.length_us = 2000 * MS,.has_tried = true}));
 
 	CHECK(!qdb_replay_reads_first(qdb_mark(1, END), qdb_mark(2, END), false));
 	CHECK(!qdb_replay_reads_first(qdb_mark(1, END), qdb_mark(1, END + MB), true));

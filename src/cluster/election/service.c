@@ -100,7 +100,7 @@ has_caught_up(const QdbPeer *primary)
 }
 
 /*
- * Only the time in which the primary completes commits counts.  An election, or a primary that streams to nobody, must
+ * Only the time in which the primary completes commits counts.  An election, or a primary without any stream, must
  * not make all members unready at once.
  */
 static bool

@@ -22,6 +22,12 @@ qdb_ahead_is_due(const QdbReceiverGap *gap)
 {
 	int64_t		patience_us = !gap->backlog ? STUCK_US : gap->no_primary ? FAILOVER_US : BACKLOG_US;
 
+	/*
+	 * At a damaged record, replay ends each walreceiver at once, and the repair depends on that (postgres.md 107).
+	 * A slow read early in a stream looks the same, so a failover gets one attempt.
+	 */
+	if (gap->keeps_requesting && (gap->has_tried || !gap->no_primary))
+		return false;
 	return QDB_KEEPS(QDB_RULE_RECEIVE_AHEAD, gap->length_us >= patience_us);
 }
 

@@ -15,6 +15,8 @@ typedef struct QdbReceiverGap
 	int64_t		length_us;		/* for which replay has had no walreceiver */
 	bool		backlog;		/* it has local WAL to read before it requests one */
 	bool		no_primary;		/* no node accepts writes */
+	bool		keeps_requesting;	/* replay is between two records, and has requested one in the last 2 s */
+	bool		has_tried;		/* a worker was started for the current source */
 } QdbReceiverGap;
 
 /* Is it no longer worth waiting for replay to request a walreceiver? */
