@@ -12,6 +12,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/datadir/datadir.h"
 #include "core/state/input.h"
 
 bool
@@ -30,32 +31,23 @@ qdb_hash_secret(const uint8 *secret, uint8 *hash)
 }
 
 QdbApiRole
-qdb_api_token_check(const char *authorization, char *who, size_t who_size)
+qdb_api_token_check(const char *bearer, bool or_last_known, char *who, size_t who_size)
 {
-	static const char scheme[] = "Bearer ";
 	QdbTokenText token;
 	char		why[QDB_REASON_SIZE];
 	uint8		hash[QDB_SECRET_HASH_SIZE];
+	QdbState   *state;
 	const QdbApiToken *found;
-	QdbApiRole	role = QDB_API_NONE;
 
-	if (authorization == NULL || pg_strncasecmp(authorization, scheme, sizeof(scheme) - 1) != 0)
-	{
-		strlcpy(who, "no bearer token was provided", who_size);
-		return QDB_API_NONE;
-	}
-	authorization += sizeof(scheme) - 1;
 	strlcpy(who, "the token is unknown, revoked or expired", who_size);
-	if (!qdb_read_token(authorization, false, &token, why) ||
-		!qdb_hash_secret(token.secret, hash))
+	if (!qdb_read_token(bearer, false, &token, why) || !qdb_hash_secret(token.secret, hash))
 		return QDB_API_NONE;
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	found = qdb_find_api_token(&qdb_shared->state, token.id, hash, qdb_unix_us());
-	if (found != NULL)
-	{
-		role = (QdbApiRole) found->role;
-		snprintf(who, who_size, "HTTP token %016llx of %s", (unsigned long long) found->id, found->creator);
-	}
-	LWLockRelease(qdb_shared->state_lock);
-	return role;
+	state = qdb_copy_state();
+	if (or_last_known)
+		qdb_show_known(state);
+	found = qdb_find_api_token(state, token.id, hash, qdb_unix_us());
+	if (found == NULL)
+		return QDB_API_NONE;
+	snprintf(who, who_size, "HTTP token %016llx of %s", (unsigned long long) found->id, found->creator);
+	return (QdbApiRole) found->role;
 }

@@ -17,11 +17,10 @@ extern bool qdb_new_secret(uint64 *id, uint8 *secret);
 extern bool qdb_hash_secret(const uint8 *secret, uint8 *hash);
 
 /*
- * Judges the value of an Authorization header ("Bearer qdbapi..."; NULL: none)
- * against the tokens of the replicated state.  Returns what its bearer may do
- * and fills who for the journal, e.g. "HTTP token 0123456789abcdef of alice"; where
- * it is QDB_API_NONE, who says why.  Any process; no errors are raised.
+ * Judges a bearer token against the tokens of the replicated state.  Returns what its bearer may do and fills who for
+ * the journal, e.g. "HTTP token 0123456789abcdef of alice"; if it is QDB_API_NONE, who says why.  or_last_known: while
+ * the state is empty, the stored one counts.
  */
-extern QdbApiRole qdb_api_token_check(const char *authorization, char *who, size_t who_size);
+extern QdbApiRole qdb_api_token_check(const char *bearer, bool or_last_known, char *who, size_t who_size);
 
 #endif							/* QDB_BASE_API_TOKEN_H */

@@ -58,6 +58,9 @@ typedef struct QdbFeature
 	void		(*put_metrics) (StringInfo out, const struct QdbStatus *status);
 	void		(*put_status) (StringInfo body);	/* keys of /cluster/status */
 
+	/* In the HTTP worker: does this token show that its holder can get a join token?  It can then read the status. */
+	bool		(*knows_joiner) (const QdbTokenText *token);
+
 	/*
 	 * These add to the list of problems (core/problems/list.h).  The coordinator calls the first every second, for what
 	 * only this node knows; it must not block.  The process that is asked calls the second, for what all members know.

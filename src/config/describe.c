@@ -32,7 +32,7 @@ static const char expected_to_differ[] =
 "quantadb.ignore_differences quantadb.key_passphrase_command quantadb.listen_addresses quantadb.node_name "
 "quantadb.link_address quantadb.peers quantadb.priority quantadb.raft_port quantadb.replication_port quantadb.router_port "
 "quantadb.join_as quantadb.region quantadb.secret_file quantadb.stop_if_blank quantadb.tls_* quantadb.upstream "
-"quantadb.role_change_* quantadb.scrub_* quantadb.warm_interval";
+"quantadb.monitor_token_file quantadb.role_change_* quantadb.scrub_* quantadb.warm_interval";
 
 static bool
 is_compared(const struct config_generic *setting)

@@ -27,6 +27,7 @@
 
 #include "base/base.h"
 #include "base/datadir/datadir.h"
+#include "http/http.h"
 #include "net/listener.h"
 
 #define MAX_CONNECTIONS		256
@@ -423,6 +424,32 @@ qdb_http_lacks_tls(struct MHD_Connection *connection)
 		return false;
 	info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
 	return info == NULL || !qdb_is_loopback(info->client_addr);
+}
+
+/*
+ * A proxy on this machine connects from a loopback address too, and so does a browser after DNS rebinding.  But the
+ * browser sends the name of the other site.  A proxy passes on the name that its client used, or adds a header, or
+ * connects to the machine's own address.
+ */
+bool
+qdb_http_is_local(struct MHD_Connection *connection)
+{
+	static const char *const of_proxies[] = {"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP"};
+	const union MHD_ConnectionInfo *info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+	const char *host = qdb_mhd.lookup_connection_value(connection, MHD_HEADER_KIND, "Host");
+	struct sockaddr_storage own;
+	socklen_t	length = sizeof(own);
+
+	if (info == NULL || !qdb_is_loopback(info->client_addr) || (host != NULL && !qdb_names_loopback(host)))
+		return false;
+	for (int i = 0; i < lengthof(of_proxies); i++)
+	{
+		if (qdb_mhd.lookup_connection_value(connection, MHD_HEADER_KIND, of_proxies[i]) != NULL)
+			return false;
+	}
+	info = qdb_mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+	return info != NULL && getsockname(info->connect_fd, (struct sockaddr *) &own, &length) == 0 &&
+		qdb_is_loopback((struct sockaddr *) &own);
 }
 
 /* The address with the most connections gives way, with the one that has waited longest. */

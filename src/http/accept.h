@@ -40,4 +40,7 @@ extern bool qdb_http_member_certificate(struct MHD_Connection *connection, bool 
 /* Does it come from another host in the clear, although quantadb.http_tls is on? */
 extern bool qdb_http_lacks_tls(struct MHD_Connection *connection);
 
+/* Does the request come from this machine itself, and neither through a proxy nor from another site's script? */
+extern bool qdb_http_is_local(struct MHD_Connection *connection);
+
 #endif							/* QDB_HTTP_ACCEPT_H */

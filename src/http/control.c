@@ -13,7 +13,7 @@
  */
 #include "http/http.h"
 
-#include "base/api_token.h"
+#include "base/base.h"
 #include "base/bootstrap.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
@@ -24,31 +24,6 @@
 #define PROMOTE_TIMEOUT_US	(60 * INT64CONST(1000000))
 #define WISH_TIMEOUT_US		(30 * INT64CONST(1000000))
 #define MAX_TTL_SECONDS		(30 * 86400)
-
-bool
-qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, char *who, size_t who_size)
-{
-	QdbApiRole	role;
-
-	if (request->member != NULL)
-	{
-		strlcpy(who, request->member, who_size);
-		return true;
-	}
-	role = qdb_api_token_check(request->authorization, who, who_size);
-	if (role == QDB_API_ADMIN)
-		return true;
-	if (role == QDB_API_NONE)
-	{
-		qdb_answer_error(answer, 401, "not authorized", who,
-						 "Send \"Authorization: Bearer TOKEN\" with a token from quantadb_api_token('admin').");
-		answer->challenge = true;
-		return false;
-	}
-	qdb_answer_error(answer, 403, "permission denied", "The token has a read-only role.",
-					 "Use a token with role \"admin\".");
-	return false;
-}
 
 /* NULL: the body is not what a call takes, answer is filled. */
 static pg_noinline QdbBody *

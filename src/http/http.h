@@ -28,6 +28,7 @@ typedef struct QdbHttpRequest
 	bool		wants_html;
 	bool		probe_only;		/* from another host, without the TLS that
 								 * quantadb.http_tls demands */
+	bool		local;			/* see qdb_http_is_local() */
 	const char *lag;			/* query arguments; NULL: not given, "": no
 								 * value */
 	const char *min_lsn;
@@ -53,6 +54,7 @@ typedef struct QdbHttpAnswer
 	const char *allow;			/* NULL, or the Allow header */
 	const char *policy;			/* NULL, or the Content-Security-Policy */
 	bool		challenge;		/* say that a bearer token is wanted */
+	bool		brief;			/* the client may learn only the status and the role */
 	bool		closes;			/* nothing more is read from this connection */
 	StringInfoData body;
 } QdbHttpAnswer;
@@ -76,6 +78,15 @@ typedef struct QdbControl
 typedef void (*QdbRouteHandler) (const QdbHttpRequest *request, QdbHttpAnswer *answer,
 								 const QdbStatus *status);
 
+/* Who may call a route's handler, besides a local client, a member and the holder of an API or monitor token. */
+typedef enum QdbHttpAccess
+{
+	QDB_ACCESS_MONITOR,			/* nobody */
+	QDB_ACCESS_JOINER,			/* a server that may join */
+	QDB_ACCESS_BRIEF,			/* anyone, but the handler has to obey answer->brief */
+	QDB_ACCESS_ANYONE			/* the answer does not depend on the cluster */
+} QdbHttpAccess;
+
 /* Each route has exactly one of the three functions. */
 typedef struct QdbHttpRoute
 {
@@ -84,7 +95,8 @@ typedef struct QdbHttpRoute
 	const char *allow;
 	QdbRouteHandler handler;
 	const char *arguments;		/* that it knows, see request.c */
-	bool		often;			/* load balancers ask many times a second */
+	bool		often;			/* a health check, which implies QDB_ACCESS_BRIEF */
+	QdbHttpAccess access;
 
 	/* A control call: fills in the request and the note for the journal, or the answer if it returns false. */
 	bool		(*prepare) (const QdbBody *body, QdbControl *control, char *note, QdbHttpAnswer *answer);
@@ -226,7 +238,15 @@ extern bool qdb_start_command(QdbCommand *command, const char *what, int64 timeo
 extern bool qdb_control_poll(QdbControl *control, QdbHttpAnswer *answer);
 extern void qdb_control_abandon(QdbControl *control);
 
-/* False: answer says why (401, 403). */
+/* ---- access.c ---- */
+
+/* Is this value of a Host header "localhost" or a loopback address? */
+extern bool qdb_names_loopback(const char *host);
+
+/* May the route's handler run?  This can set answer->brief.  False: answer says why (401). */
+extern bool qdb_may_read(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbHttpRoute *route);
+
+/* Is the client an administrator?  False: answer says why (401, 403). */
 extern bool qdb_authorize(const QdbHttpRequest *request, QdbHttpAnswer *answer, char *who, size_t who_size);
 
 /* ---- dashboard.c ---- */

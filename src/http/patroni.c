@@ -130,10 +130,16 @@ qdb_get_patroni(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbS
 	snprintf(identifier, sizeof(identifier), UINT64_FORMAT, GetSystemIdentifier());
 	answer->status = 200;
 	appendStringInfoChar(body, '{');
-	qdb_put_text(body, "name", qdb_own_name(status));
 	qdb_put_text(body, "state", qdb_serves_reads(status) ? "running" : "starting");
-	put_time(body, "postmaster_start_time", PgStartTime);
 	qdb_put_text(body, "role", qdb_is_open_primary(status) ? "primary" : "replica");
+	if (answer->brief)
+	{
+		/* Some load balancers look for the role here. */
+		appendStringInfoString(body, "}\n");
+		return;
+	}
+	qdb_put_text(body, "name", qdb_own_name(status));
+	put_time(body, "postmaster_start_time", PgStartTime);
 	qdb_put_int(body, "server_version", atoi(GetConfigOption("server_version_num", false, false)));
 	put_xlog(body, status);
 	if (status->in_recovery && status->node_state == QDB_NODE_REPLICA)

@@ -46,10 +46,10 @@ static const Route routes[] = {
 	{"/metrics", QDB_METHOD_GET, READ, qdb_get_metrics, ""},
 	{"/node", QDB_METHOD_GET, READ, qdb_get_node, ""},
 	{"/report", QDB_METHOD_GET, READ, qdb_get_report, ""},
-	{"/runbook", QDB_METHOD_GET, READ, qdb_get_runbook, ""},
-	{"/patroni", QDB_METHOD_GET, READ, qdb_get_patroni, ""},
+	{"/runbook", QDB_METHOD_GET, READ, qdb_get_runbook, "", false, QDB_ACCESS_ANYONE},
+	{"/patroni", QDB_METHOD_GET, READ, qdb_get_patroni, "", false, QDB_ACCESS_BRIEF},
 	{"/cluster", QDB_METHOD_GET, READ, qdb_get_cluster, ""},
-	{"/cluster/status", QDB_METHOD_GET, READ, qdb_get_status, ""},
+	{"/cluster/status", QDB_METHOD_GET, READ, qdb_get_status, "", false, QDB_ACCESS_JOINER},
 	{"/cluster/nodes", QDB_METHOD_GET, READ, qdb_get_nodes, ""},
 	{"/cluster/problems", QDB_METHOD_GET, READ, qdb_get_problems, ""},
 	{"/cluster/journal", QDB_METHOD_GET, READ, qdb_get_journal, ""},
@@ -198,6 +198,8 @@ qdb_route_request(const QdbHttpRequest *request, QdbHttpAnswer *answer, QdbContr
 		return route->unauthenticated(request, answer, control);
 	if (route->prepare != NULL)
 		return qdb_start_control(route, request, answer, control);
+	if (!qdb_may_read(request, answer, route))
+		return false;
 	old_context = CurrentMemoryContext;
 	status = route->often ? recent_status() : qdb_collect_status();
 	MemoryContextSwitchTo(old_context);

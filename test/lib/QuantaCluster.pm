@@ -36,6 +36,7 @@ my %given;						# ports that somebody here has or had
 # so wait_for repeats such polls less often.
 my $costly_poll_factor = $ENV{QUANTADB_SLOT} && !$ENV{QUANTADB_TIMING} ? 2.5 : 1;
 my $requests = 0;
+our $monitor_token = 'the-monitor-token-of-all-tests';
 
 # ---- construction ----
 
@@ -156,6 +157,13 @@ quantadb.router_port = $node->{router}
 	# Earlier releases lack this setting.
 	$preload .= "quantadb.router_resend_limit = -1\n"
 	  if $preload ne '' && !$self->{limits_resends} && !$self->{postgres} && !$node->{postgres};
+	# The test reads the status pages of such a node from another address.  Earlier releases ignore the setting.
+	if ($preload ne '' && $node->{host} ne '127.0.0.1')
+	{
+		append_file("$self->{dir}/monitor_token", "$monitor_token\n") if !-e "$self->{dir}/monitor_token";
+		chmod 0644, "$self->{dir}/monitor_token";
+		$preload .= "quantadb.monitor_token_file = '$self->{dir}/monitor_token'\n";
+	}
 	unlink "$node->{data}/node.conf";
 	my $hba = slurp("$node->{data}/pg_hba.conf");
 	append_file("$node->{data}/pg_hba.conf", "host all,replication all samenet trust\n")
@@ -765,6 +773,8 @@ sub http
 	my ($self, $i, $path, @args) = @_;
 	my ($out, $err) = ('', '');
 	$requests++;
+	push @args, '-H', "Authorization: Bearer $monitor_token"
+	  if $self->node($i)->{host} ne '127.0.0.1' && !grep { /^(?:-X|Authorization:)/ } @args;
 	IPC::Run::run([ 'curl', '-s', '--noproxy', '*', '-m', '30', '-w', '\n%{http_code}', @args,
 			'http://' . $self->node($i)->{host} . ':' . $self->node($i)->{http} . $path ],
 		'<', \undef, '>', \$out, '2>', \$err);

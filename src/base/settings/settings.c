@@ -59,6 +59,7 @@ char	   *qdb_tls_ca_file = NULL;
 char	   *qdb_key_passphrase_command = NULL;
 int			qdb_certificate_lifetime_s = 90 * SECS_PER_DAY;
 bool		qdb_http_tls = true;
+char	   *qdb_monitor_token_file = NULL;
 bool		qdb_development_plaintext = false;
 int			qdb_read_consistency = QDB_READ_EVENTUAL;
 char	   *qdb_min_lsn = NULL;
@@ -359,6 +360,9 @@ define_security_settings(void)
 	DefineCustomBoolVariable("quantadb.http_tls", "Requires TLS for HTTP API requests from other hosts.",
 							 "Plain HTTP is always accepted from loopback addresses, and for /liveness, /readiness and /bootstrap.",
 							 &qdb_http_tls, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
+	DefineCustomStringVariable("quantadb.monitor_token_file", "Location of a file with tokens that can read the status pages.",
+							   "Each line is one bearer token of at least 22 characters.",
+							   &qdb_monitor_token_file, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.development_plaintext", "Disables TLS between nodes, which must then use loopback addresses.",
 							 "For development and benchmarks only. All nodes of the cluster must have the same value.",
 							 &qdb_development_plaintext, false, PGC_POSTMASTER, GUC_NOT_IN_SAMPLE,

@@ -67,6 +67,7 @@ extern char *qdb_tls_ca_file;
 extern char *qdb_key_passphrase_command;
 extern int	qdb_certificate_lifetime_s;
 extern bool qdb_http_tls;
+extern char *qdb_monitor_token_file;
 extern bool qdb_development_plaintext;
 extern int	qdb_read_consistency;	/* QdbReadConsistency, per session */
 extern char *qdb_min_lsn;
