@@ -109,10 +109,13 @@ static const char *
 find_bearer(const QdbHttpRequest *request)
 {
 	static const char scheme[] = "Bearer ";
+	const char *token;
+	size_t		length;
 
 	if (request->authorization == NULL || pg_strncasecmp(request->authorization, scheme, strlen(scheme)) != 0)
 		return NULL;
-	return request->authorization + strlen(scheme);
+	token = qdb_trim(request->authorization + strlen(scheme), &length);
+	return pnstrdup(token, length);
 }
 
 /* Fills who with the holder's description, or with the reason why the result is QDB_API_NONE. */

@@ -29,7 +29,8 @@ like(fetch("http://$address/bootstrap/directory"), qr/not inspected.*^503$/ms, '
 
 $c->init(1);
 $c->becomes(sub { fetch("http://$address/$_") }, $passes, "a member passes /$_") for 'liveness', 'readiness', 'readiness?lag=1MB';
-$c->becomes(sub { fetch("https://$address/readiness") }, qr/"node": "n1".*^200$/ms, 'HTTPS on the same port returns the details');
+$c->becomes(sub { fetch('-H', "Authorization: Bearer $QuantaCluster::monitor_token", "https://$address/readiness") },
+	qr/"node": "n1".*^200$/ms, 'HTTPS on the same port returns the details, with a token');
 is(fetch("http://$address/bootstrap/directory"), qq({"blank": false}\n200\n), 'a member is not blank');
 like(fetch("http://$address/$_"), qr/loopback.*^403$/ms, "/$_ requires TLS") for qw(cluster/status node runbook liveness-and-more);
 like(fetch("http://$address/liveness", "http://$address/cluster/status"), qr/\A\Q$passes\E.*loopback.*^403$/ms,
