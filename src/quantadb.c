@@ -20,6 +20,7 @@
 #include "base/datadir/datadir.h"
 #include "base/standby_wait.h"
 #include "base/monitor/kept_report.h"
+#include "base/monitor/log_mask.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "net/keys.h"
@@ -264,6 +265,7 @@ _PG_init(void)
 
 	qdb_await_unlocked_storage();
 	qdb_install_kept_report();
+	qdb_install_log_mask();
 	member = qdb_boot_prepare();
 	qdb_guest_prepare(member);
 	qdb_raise_for_slots(member);

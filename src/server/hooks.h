@@ -35,6 +35,9 @@ typedef enum QdbLayer
 
 	/* Libraries that are preloaded after QuantaDB come here. */
 
+	/* Masks a message before any other log hook can copy it. */
+	QDB_LAYER_SECRETS,
+
 	/* Checks the router before a login can wait for an election. */
 	QDB_LAYER_ROUTER,
 
