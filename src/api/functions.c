@@ -322,8 +322,7 @@ promote(FunctionCallInfo fcinfo, QdbRequest *request)
 	bool		force = !PG_ARGISNULL(1) && PG_GETARG_BOOL(1);
 
 	/* This comes first, because reading the catalogs takes a snapshot. */
-	if (force)
-		qdb_require_admin("force a promotion");
+	qdb_require_admin(force ? "force a promotion" : "promote a node");
 	qdb_stop_holding_replay(fcinfo);
 	request->kind = QDB_REQ_PROMOTE;
 	request->args.promote.force = force;
@@ -459,6 +458,7 @@ set_cluster(const char *name, const char *value)
 Datum
 qdb_sql_pause(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("pause automatic failover");
 	qdb_refuse_in_block("quantadb_pause()");
 	qdb_require_member();
 	set_cluster("auto_failover", "off");
@@ -468,6 +468,7 @@ qdb_sql_pause(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_resume(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("resume automatic failover");
 	qdb_refuse_in_block("quantadb_resume()");
 	qdb_require_member();
 	set_cluster("auto_failover", "on");

@@ -14,6 +14,7 @@ qdb_sql_lost_writes(PG_FUNCTION_ARGS)
 	QdbLostEntry *entries;
 	int			n;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	entries = qdb_lost_list(&n);
 	for (int i = 0; i < n; i++)

@@ -58,6 +58,7 @@ qdb_sql_operations(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
@@ -91,6 +92,7 @@ qdb_sql_forget_operation(PG_FUNCTION_ARGS)
 	QdbOperation operation;
 	QdbCommand	command;
 
+	qdb_require_admin("forget an operation");
 	qdb_refuse_in_block("quantadb_forget_operation()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();

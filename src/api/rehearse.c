@@ -42,6 +42,7 @@ qdb_sql_slots_lost(PG_FUNCTION_ARGS)
 	QdbStatus  *status;
 	QdbRehearsal rehearsal;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) rehearse(fcinfo, &status, &rehearsal);
 	if (!rehearsal.slots_lost.known)
 		PG_RETURN_NULL();
@@ -54,6 +55,7 @@ qdb_sql_sessions_ended(PG_FUNCTION_ARGS)
 	QdbStatus  *status;
 	QdbRehearsal rehearsal;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) rehearse(fcinfo, &status, &rehearsal);
 	if (rehearsal.sessions_ended < 0)
 		PG_RETURN_NULL();
@@ -69,6 +71,7 @@ qdb_sql_rehearse(PG_FUNCTION_ARGS)
 	QdbViewRow	row;
 	char		differences[QDB_REASON_SIZE];
 
+	qdb_require_monitor("monitor the cluster");
 	name = rehearse(fcinfo, &status, &rehearsal);
 	if (qdb_member_differences(qdb_member_typed(status->state, name)->id, differences) > 0)
 		ereport(NOTICE,

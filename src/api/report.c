@@ -117,6 +117,7 @@ qdb_sql_report(PG_FUNCTION_ARGS)
 	int64		timeout_ms;
 	bool		is_listed = false;
 
+	qdb_require_admin("make a report");
 	qdb_require_arguments(fcinfo, 1);
 	timeout_ms = qdb_interval_us(PG_GETARG_INTERVAL_P(0)) / 1000;
 	if (timeout_ms < 1 || timeout_ms > MAX_TIMEOUT_MS)

@@ -2,6 +2,7 @@
 #ifndef QDB_SQL_H
 #define QDB_SQL_H
 
+#include "base/monitor/rights.h"
 #include "base/nontransactional.h"
 #include "base/rows.h"
 #include "base/status.h"
@@ -30,13 +31,6 @@ extern void qdb_record_dissolution(void);
 
 /* Only warns of a failure, because the cluster exists by then and the caller needs its tokens. */
 extern void qdb_record_adoption(void);
-
-/*
- * A grant on all functions of a schema includes ours.  So a function that gives access to the data, or can lose some,
- * must call one of these.
- */
-extern void qdb_require_superuser(const char *what);
-extern void qdb_require_admin(const char *what);
 
 extern char *qdb_create_join_token(const char *role, int64 ttl_seconds);
 

@@ -124,6 +124,7 @@ qdb_sql_revoke_api_token(PG_FUNCTION_ARGS)
 {
 	QdbCommand	command = {.type = QDB_CMD_API_TOKEN_REVOKE};
 
+	qdb_require_admin("revoke an API token");
 	qdb_refuse_in_block("quantadb_revoke_api_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
@@ -137,6 +138,7 @@ qdb_sql_revoke_join_token(PG_FUNCTION_ARGS)
 {
 	QdbCommand	command = {.type = QDB_CMD_TOKEN_REVOKE};
 
+	qdb_require_admin("revoke a join token");
 	qdb_refuse_in_block("quantadb_revoke_join_token()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();
@@ -151,6 +153,7 @@ qdb_sql_api_tokens(PG_FUNCTION_ARGS)
 {
 	QdbState   *state;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_API_TOKENS; i++)
@@ -170,6 +173,7 @@ qdb_sql_join_tokens(PG_FUNCTION_ARGS)
 {
 	QdbState   *state;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_TOKENS; i++)
@@ -189,6 +193,7 @@ qdb_sql_rotate_certificates(PG_FUNCTION_ARGS)
 {
 	QdbCommand	command = {.type = QDB_CMD_ROTATE_KEYS};
 
+	qdb_require_admin("rotate the certificates");
 	qdb_refuse_in_block("quantadb_rotate_certificates()");
 	qdb_require_member();
 	if (qdb_company_certificates())

@@ -80,6 +80,7 @@ qdb_sql_nodes(PG_FUNCTION_ARGS)
 	QdbStatus  *status;
 	TimestampTz now = GetCurrentTimestamp();
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();
@@ -94,6 +95,7 @@ qdb_sql_problems(PG_FUNCTION_ARGS)
 	const QdbStatus *status;
 	const QdbProblemList *list;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();
@@ -110,6 +112,7 @@ qdb_sql_regions(PG_FUNCTION_ARGS)
 	TimestampTz now = GetCurrentTimestamp();
 	int			n;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	n = qdb_collect_regions(qdb_collect_status(), regions);
@@ -125,6 +128,7 @@ qdb_sql_replication(PG_FUNCTION_ARGS)
 	QdbStreamStatus streams[QDB_MAX_MEMBERS];
 	QdbStatus  *status;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();
@@ -152,6 +156,7 @@ qdb_sql_journal(PG_FUNCTION_ARGS)
 {
 	QdbState   *state;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
@@ -218,6 +223,7 @@ qdb_sql_settings(PG_FUNCTION_ARGS)
 	QdbClusterSettings settings;
 	QdbState   *state;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();

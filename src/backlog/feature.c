@@ -71,6 +71,7 @@ qdb_sql_failover_estimate(PG_FUNCTION_ARGS)
 {
 	QdbViewRow	row;
 
+	qdb_require_monitor("monitor the cluster");
 	qdb_require_member();
 	row = describe(qdb_collect_status());
 	return qdb_form_row(fcinfo, row.values, row.n);

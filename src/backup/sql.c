@@ -16,6 +16,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_backups);
 Datum
 qdb_sql_backup(PG_FUNCTION_ARGS)
 {
+	qdb_require_superuser("start a backup");
 	qdb_require_member();
 	if (!qdb_may_write())
 		ereport(ERROR,
@@ -39,6 +40,7 @@ qdb_sql_backups(PG_FUNCTION_ARGS)
 	const QdbBackups *backups;
 	bool		running;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 

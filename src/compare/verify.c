@@ -300,6 +300,7 @@ perform_run(QdbRun *run, bool repairs)
 Datum
 qdb_sql_verify(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("compare the members");
 	char	   *volatile report = NULL;
 	int64		timeout_ms;
 	QdbRun	   *run;

@@ -251,6 +251,7 @@ qdb_sql_differences(PG_FUNCTION_ARGS)
 	QdbState   *state;
 	QdbConfigItem item;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();
@@ -283,6 +284,7 @@ qdb_sql_pending(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	state = qdb_copy_state();

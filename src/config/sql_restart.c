@@ -200,6 +200,7 @@ qdb_sql_restarts(PG_FUNCTION_ARGS)
 {
 	const QdbStatus *status;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	status = qdb_collect_status();
 	if (status->member && status->state->operations.restart.number > 0)

@@ -20,6 +20,7 @@ make_request(FunctionCallInfo fcinfo, const char *function)
 {
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
+	qdb_require_admin("drain or undrain a node");
 	qdb_refuse_in_block(function);
 	qdb_require_arguments(fcinfo, PG_NARGS());
 	qdb_require_member();
@@ -61,6 +62,7 @@ qdb_sql_drains(PG_FUNCTION_ARGS)
 {
 	const QdbStatus *status;
 
+	qdb_require_monitor("monitor the cluster");
 	if (!qdb_begin_set(fcinfo))
 		return (Datum) 0;
 	status = qdb_collect_status();

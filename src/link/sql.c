@@ -81,6 +81,7 @@ qdb_sql_link_tokens(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_LINK_TOKENS; i++)
@@ -260,6 +261,7 @@ qdb_sql_links(PG_FUNCTION_ARGS)
 {
 	const QdbState *state;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	for (int i = 0; i < QDB_MAX_LINKS; i++)
@@ -285,6 +287,7 @@ qdb_sql_link_callers(PG_FUNCTION_ARGS)
 {
 	const QdbCallers *callers;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	callers = &qdb_copy_state()->callers;
 	for (uint32 i = 0; i < callers->count; i++)

@@ -35,6 +35,7 @@ qdb_sql_promote_region(PG_FUNCTION_ARGS)
 {
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 
+	qdb_require_admin("promote a region");
 	qdb_refuse_in_block("quantadb_promote_region()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();

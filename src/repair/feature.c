@@ -25,6 +25,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_scrub);
 Datum
 qdb_sql_scrub(PG_FUNCTION_ARGS)
 {
+	qdb_require_admin("start a scrub");
 	qdb_require_member();
 	if (qdb_scrub_rate == 0)
 		ereport(ERROR,

@@ -13,6 +13,7 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 
+#include "base/monitor/rights.h"
 #include "config/config.h"
 
 #define PROBE_TIMEOUT_US	INT64CONST(3000000)
@@ -57,6 +58,7 @@ qdb_sql_check_shard(PG_FUNCTION_ARGS)
 	MemoryContext context = CurrentMemoryContext;
 	const char *why;
 
+	qdb_require_monitor("check a shard group");
 	qdb_require_preload();
 	SPI_connect();
 	why = qdb_check_own_group(PG_ARGISNULL(0) ? GetConfigOption(QDB_CITUS_VERSION, true, false) :

@@ -7,7 +7,10 @@
  */
 #include "shards/internal.h"
 
+#include "catalog/pg_authid.h"
 #include "executor/spi.h"
+#include "miscadmin.h"
+#include "utils/acl.h"
 
 #include "base/router_shmem.h"
 #include "base/rows.h"
@@ -36,6 +39,12 @@ qdb_sql_shards(PG_FUNCTION_ARGS)
 	const QdbState *state;
 	List	   *groups;
 
+	/* This function runs as its owner, whom qdb_require_monitor() would check. */
+	if (!has_privs_of_role(GetOuterUserId(), ROLE_PG_MONITOR))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("must be a member of role \"pg_monitor\" to monitor the shard groups"),
+				 errdetail("The privilege to execute this function is not enough.")));
 	qdb_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
 	if (!qdb_shared->member || !qdb_database_has_citus())

@@ -22,6 +22,7 @@
 #include "access/xlogutils.h"
 #include "miscadmin.h"
 #include "replication/message.h"
+#include "base/monitor/rights.h"
 #include "server/replay.h"
 #include "server/slots.h"
 #include "storage/procarray.h"
@@ -203,6 +204,7 @@ qdb_sql_upgrade_slots(PG_FUNCTION_ARGS)
 	bool		scan = PG_GETARG_BOOL(0);
 	QdbSlotList list;
 
+	qdb_require_superuser("upgrade the cluster");
 	InitMaterializedSRF(fcinfo, 0);
 	if (qdb_shared == NULL || !qdb_shared->member)
 		return (Datum) 0;
@@ -232,6 +234,7 @@ qdb_sql_upgrade_slots(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_upgrade_keep_slots(PG_FUNCTION_ARGS)
 {
+	qdb_require_superuser("upgrade the cluster");
 	if (!IsBinaryUpgrade || IsUnderPostmaster)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

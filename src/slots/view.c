@@ -13,6 +13,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "base/monitor/rights.h"
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
@@ -49,6 +50,7 @@ qdb_sql_slots(PG_FUNCTION_ARGS)
 	QdbSlotList published;
 	int			n = 0;
 
+	qdb_require_monitor("monitor the cluster");
 	InitMaterializedSRF(fcinfo, 0);
 	if (qdb_shared == NULL || !qdb_shared->member)
 		return (Datum) 0;

@@ -19,6 +19,8 @@
 #include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
 
+#include "base/monitor/rights.h"
+
 PG_FUNCTION_INFO_V1(quantadb_page_items);
 PG_FUNCTION_INFO_V1(quantadb_page_transactions);
 
@@ -26,8 +28,10 @@ PG_FUNCTION_INFO_V1(quantadb_page_transactions);
 Relation
 qdb_inspect_open(Oid relid)
 {
-	Relation	rel = relation_open(relid, AccessShareLock);
+	Relation	rel;
 
+	qdb_require_monitor("inspect a table");
+	rel = relation_open(relid, AccessShareLock);
 	if ((rel->rd_rel->relkind != RELKIND_RELATION && rel->rd_rel->relkind != RELKIND_MATVIEW) ||
 		rel->rd_tableam != qdb_table_routine())
 		ereport(ERROR,

@@ -78,6 +78,7 @@ qdb_sql_upgrade(PG_FUNCTION_ARGS)
 	const QdbState *state;
 	const QdbUpgrade *upgrade;
 
+	qdb_require_monitor("monitor the cluster");
 	(void) qdb_begin_set(fcinfo);
 	state = qdb_copy_state();
 	upgrade = &state->upgrade;
@@ -106,6 +107,7 @@ qdb_sql_upgrade_abort(PG_FUNCTION_ARGS)
 	const QdbUpgrade *upgrade;
 	const char *reason;
 
+	qdb_require_admin("abort an upgrade");
 	qdb_refuse_in_block("quantadb_upgrade_abort()");
 	qdb_require_arguments(fcinfo, 1);
 	qdb_require_member();

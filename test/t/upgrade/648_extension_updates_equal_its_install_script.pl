@@ -63,8 +63,8 @@ REVOKE SELECT ON quantadb_routed_sessions FROM pg_monitor;
 $update;
 SQL
 is($c->sql(1, $privileges), 't|f|f|0', 'an update keeps the privileges that the user has changed');
-is($c->sql(1, 'SET ROLE app; SELECT count(*) FROM quantadb_routed_sessions'), 0,
-	'a role can still read a view that has got a new function');
+is($c->sql(1, "SELECT has_function_privilege('app', 'quantadb_get_routed_session_states()', 'EXECUTE')"), 't',
+	'the new function of a view has the grants of the old one');
 
 $c->sql(1, 'CREATE SCHEMA other');
 is(install('SCHEMA other', 'SELECT count(*) FROM other.quantadb_nodes'), 0, 'the extension can be in another schema');

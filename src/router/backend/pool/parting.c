@@ -23,6 +23,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
+#include "base/monitor/rights.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 #include "base/rows.h"
@@ -233,6 +234,7 @@ qdb_sql_released_sessions(PG_FUNCTION_ARGS)
 	QdbReleased session;
 	uint32		cursor = 0;
 
+	qdb_require_monitor("monitor the cluster");
 	InitMaterializedSRF(fcinfo, 0);
 	while (runs && qdb_next_released(&cursor, &session))
 		QDB_PUT_ROW(fcinfo, QDB_INT8(session.id), QDB_INT4(session.client_pid), QDB_TEXT(session.user),
@@ -246,6 +248,7 @@ qdb_sql_terminate_released(PG_FUNCTION_ARGS)
 {
 	QdbTermination result;
 
+	qdb_require_admin("terminate a released session");
 	if (qdb_shared == NULL || qdb_router_pid() == 0)
 		PG_RETURN_BOOL(false);
 	result = qdb_terminate_released(PG_GETARG_INT64(0), superuser());

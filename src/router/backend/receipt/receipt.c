@@ -25,6 +25,7 @@
 #include "access/xlog_internal.h"
 #include "access/xloginsert.h"
 #include "access/xlogutils.h"
+#include "base/monitor/rights.h"
 #include "core/upgrade/upgrade_files.h"
 #include "miscadmin.h"
 #include "replication/message.h"
@@ -303,8 +304,9 @@ qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
 	char	   *error;
 	bool		readable;
 
-	if (!superuser() || state == NULL || state->upgrade.phase != QDB_UPGRADE_FROZEN)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("only a superuser can export receipts, during an upgrade")));
+	qdb_require_superuser("upgrade the cluster");
+	if (state == NULL || state->upgrade.phase != QDB_UPGRADE_FROZEN)
+		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("can export receipts only during an upgrade")));
 	range[0] = export_start(state);
 	range[1] = state->upgrade.end_lsn;
 	initStringInfo(&file);

@@ -26,6 +26,7 @@
 #include "utils/tuplestore.h"
 
 #include "base/datadir/marked.h"
+#include "base/monitor/rights.h"
 #include "base/router_shmem.h"
 #include "base/rows.h"
 #include "base/status.h"
@@ -469,6 +470,7 @@ qdb_sql_routed_sessions(PG_FUNCTION_ARGS)
 {
 	const QdbState *state = sessions != NULL ? qdb_copy_state() : NULL;
 
+	qdb_require_monitor("monitor the cluster");
 	InitMaterializedSRF(fcinfo, 0);
 	for (int i = 0; state != NULL && i < MaxBackends; i++)
 	{
@@ -493,6 +495,7 @@ qdb_sql_router(PG_FUNCTION_ARGS)
 	Datum		values[1 + QDB_ROUTER_NCOUNTS] = {Int32GetDatum(pid)};
 	bool		nulls[1 + QDB_ROUTER_NCOUNTS] = {false};
 
+	qdb_require_monitor("monitor the cluster");
 	InitMaterializedSRF(fcinfo, 0);
 	if (pid == 0)
 		return (Datum) 0;
@@ -510,5 +513,6 @@ qdb_sql_router(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_router_counters(PG_FUNCTION_ARGS)
 {
+	qdb_require_monitor("monitor the cluster");
 	return qdb_sql_router(fcinfo);
 }
