@@ -122,14 +122,15 @@ $c->wait_for(sub { $c->state(2) eq 'primary' && $c->state(1) eq 'replica' }, 60,
 $c->sql_try(1, 'SELECT quantadb_promote()');
 $c->wait_for(sub { $c->state(1) eq 'primary' && $c->state(2) eq 'replica' }, 60, 'without a name it is this node');
 
-# ---- notifications preserve names in a database with another encoding ----
+# ---- notifications reach a database with another encoding, and name no role ----
 $c->sql(1, "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
 $admin = $c->sql(1, qq{CREATE ROLE "J\xc3\xbcrgen" IN ROLE quantadb_admin; SET ROLE "J\xc3\xbcrgen"; SELECT quantadb_api_token('admin')});
 my ($in, $heard, $err) = ("LISTEN quantadb;\n\\echo listens\n", '', '');
 my $listener = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', '-d', $c->conninfo(1) =~ s/dbname=postgres/dbname=latin/r ], '<', \$in, '>', \$heard, '2>', \$err);
 $c->wait_for(sub { $listener->pump_nb; $heard =~ /listens/ }, 30, 'a session listens');
 $c->http(1, '/cluster/resume', '-X', 'POST', '-H', "Authorization: Bearer $admin");
-$c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event": "control".*J\\u00fcrgen asked/ }, 30, 'and hears who asked for what');
+$c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event": "control".*\}/ }, 30, 'and hears the event');
+unlike($heard, qr/rgen|reason/, 'but not its reason, which needs pg_monitor');
 $listener->kill_kill(grace => 1);
 
 # ---- an extension that has not been updated keeps the functions of 0.1.0 ----
