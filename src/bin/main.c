@@ -16,6 +16,8 @@
 
 static const QdbCliCommand *const commands[] = {
 	&qdb_cli_status,
+	&qdb_cli_dashboard,
+	&qdb_cli_prometheus,
 	&qdb_cli_switchover,
 	&qdb_cli_drain,
 	&qdb_cli_undrain,

@@ -7,6 +7,7 @@ use HTTP::Tiny;
 use JSON::PP;
 use MIME::Base64;
 use QuantaCluster;
+use QuantaProgram qw(quantadb);
 use QuantaProtocol qw(startup);
 use QuantaSession;
 use QuantaSleep;
@@ -110,6 +111,19 @@ my $p = $c->primary;
 my ($r, $s) = grep { $_ != $p } $c->all;
 my $token = $c->sql($p, "SELECT quantadb_api_token('admin')");
 start_browser();
+
+# ---- under any other name than localhost, it needs a token ----
+my $elsewhere = 'http://elsewhere.localhost:' . $c->node($r)->{http} . '/';
+wd('POST', '/url', { url => "$elsewhere#quantadbnoprimary" });
+$c->becomes(sub { text('headline') }, 'This page needs a token', 'the page asks for a token');
+$c->becomes(sub { text('runbook_text') }, qr/^QuantadbNoPrimary/, 'but shows the runbook');
+my ($fragment) = (quantadb($c, $p, 'dashboard'))[1] =~ /(#token=\S+)/;
+wd('POST', '/url', { url => "$elsewhere$fragment" });
+$c->becomes(sub { text('detail') }, "n$p is the primary.", 'the token of "quantadb dashboard" opens it');
+is(js('return location.hash'), '', 'and leaves the address bar');
+wd('POST', '/refresh');
+$c->becomes(sub { text('detail') }, "n$p is the primary.", 'a reload keeps it');
+wd('POST', '/se/log', { type => 'browser' });    # forgets the refused requests
 
 # ---- what it shows ----
 wd('POST', '/url', { url => 'http://127.0.0.1:' . $c->node($r)->{http} . '/' });
