@@ -6,6 +6,9 @@ info:
     Every member serves this API on quantadb.http_port (8432). Health checks return 200 or 503; a load balancer needs only
     the status code. Requests that change the cluster need a bearer token from quantadb_api_token('admin').
 
+    The other pages need a token of any role, except at localhost, and otherwise return 401. Without one, a health check has
+    only the keys ok, state, stale and asleep, and /patroni only state and role.
+
     HEAD returns the same response as GET without a body, and OPTIONS on a GET path returns the same status code. An
     unsupported method returns 405 with an Allow header. Paths that validate their arguments, marked by a 400 response below,
     reject unrecognized ones; other paths ignore them. Letter case, white space around names, values and tokens, and extra
@@ -87,10 +90,12 @@ paths:
   /metrics:
     get:
       summary: Metrics in the Prometheus text format
+      security: [{token: []}]
       responses: {"200": {description: Metrics, content: {text/plain: {schema: {type: string}}}}}
   /node:
     get:
       summary: Versions, router, replication slots, WAL archiving and disks of this node
+      security: [{token: []}]
       responses:
         "200":
           description: Success
@@ -125,6 +130,7 @@ paths:
   /upgrade:
     get:
       summary: The cluster's major upgrade, and this node's part in it
+      security: [{token: []}]
       responses:
         "200":
           description: Success
@@ -185,6 +191,7 @@ paths:
   /cluster:
     get:
       summary: Cluster members, in the format of Patroni 4
+      security: [{token: []}]
       responses:
         "200":
           description: Success
@@ -203,10 +210,12 @@ paths:
   /cluster/status:
     get:
       summary: Status of the cluster, as seen by this node
+      security: [{token: []}]
       responses: {"200": {description: Status, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}}
   /cluster/nodes:
     get:
       summary: Cluster members, as seen by this node
+      security: [{token: []}]
       responses:
         "200":
           description: Members
@@ -214,6 +223,7 @@ paths:
   /cluster/rehearse:
     get:
       summary: Dry run of a failover to a member; same as quantadb_rehearse()
+      security: [{token: []}]
       parameters:
         - {name: node, in: query, required: true, schema: {type: string}, example: n2}
       responses:
@@ -240,6 +250,7 @@ paths:
   /cluster/problems:
     get:
       summary: Current problems of the cluster and of all members, most severe first
+      security: [{token: []}]
       responses:
         "200":
           description: Problems
@@ -247,6 +258,7 @@ paths:
   /cluster/journal:
     get:
       summary: Cluster events and their reasons, oldest first
+      security: [{token: []}]
       responses:
         "200":
           description: Journal
@@ -327,7 +339,7 @@ paths:
       responses: *control
 components:
   securitySchemes:
-    token: {type: http, scheme: bearer, description: "From SELECT quantadb_api_token('admin') on a member"}
+    token: {type: http, scheme: bearer, description: "From quantadb_api_token() on a member, or for reading a line of quantadb.monitor_token_file"}
   schemas:
     Health:
       type: object

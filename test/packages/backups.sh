@@ -27,6 +27,7 @@ block() {	# page, text that only this block contains
 follow() {	# node, page, a text of each block
 	# shellcheck disable=SC2016 # expanded by that shell
 	local text code='sudo() { if [ "$1" = -u ]; then runuser -u "$2" -- "${@:3}"; else "$@"; fi; }; cd /root'
+	code+="; token=${api_token:-}"
 	for text in "${@:3}"; do
 		code+=$'\n'$(block "$2" "$text") || die "$2 does not have one block with \"$text\""
 	done
@@ -89,7 +90,7 @@ seed() {
 	ask "$(primary)" 'INSERT INTO t SELECT 1, generate_series(1, 1000)'
 	prepare 4
 	set_up_backups 4
-	follow 4 seed.md cluster_id 'restore --standby'
+	api_token=$(ask 1 "SELECT quantadb_api_token('monitor', '10 min')") follow 4 seed.md cluster_id 'restore --standby'
 	token=$(ask 1 'SELECT quantadb_join_token()')
 	await 1 ask 4 'SELECT 1'
 	# The server restarts as a member, which can end this session.
