@@ -157,8 +157,8 @@ quantadb.router_port = $node->{router}
 	# Earlier releases lack this setting.
 	$preload .= "quantadb.router_resend_limit = -1\n"
 	  if $preload ne '' && !$self->{limits_resends} && !$self->{postgres} && !$node->{postgres};
-	# The test reads the status pages of such a node from another address.  Earlier releases ignore the setting.
-	if ($preload ne '' && $node->{host} ne '127.0.0.1')
+	# The test reads the status pages of such a node from another address.  Earlier releases lack this setting too.
+	if ($preload ne '' && $node->{host} ne '127.0.0.1' && !$self->{postgres} && !$node->{postgres})
 	{
 		append_file("$self->{dir}/monitor_token", "$monitor_token\n") if !-e "$self->{dir}/monitor_token";
 		chmod 0644, "$self->{dir}/monitor_token";
