@@ -154,7 +154,7 @@ qdb_may_read(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbHttp
 	if (route->access == QDB_ACCESS_JOINER && find_bearer(request) != NULL && is_of_joiner(find_bearer(request)))
 		return true;
 	qdb_answer_error(answer, 401, "not authorized", why,
-					 "Send \"Authorization: Bearer TOKEN\" with a token from quantadb_api_token('monitor'), or use localhost on the node itself.");
+					 "Send \"Authorization: Bearer TOKEN\" with a token from quantadb_api_token(), or use localhost.");
 	answer->challenge = true;
 	return false;
 }

@@ -360,7 +360,7 @@ define_security_settings(void)
 	DefineCustomBoolVariable("quantadb.http_tls", "Requires TLS for HTTP API requests from other hosts.",
 							 "Plain HTTP is always accepted from loopback addresses, and for /liveness, /readiness and /bootstrap.",
 							 &qdb_http_tls, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
-	DefineCustomStringVariable("quantadb.monitor_token_file", "Location of a file with tokens that can read the status pages.",
+	DefineCustomStringVariable("quantadb.monitor_token_file", "Location of a file with tokens for the status pages.",
 							   "Each line is one bearer token of at least 22 characters.",
 							   &qdb_monitor_token_file, "", PGC_SIGHUP, GUC_SUPERUSER_ONLY, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.development_plaintext", "Disables TLS between nodes, which must then use loopback addresses.",

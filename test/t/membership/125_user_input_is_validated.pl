@@ -129,7 +129,8 @@ my ($in, $heard, $err) = ("LISTEN quantadb;\n\\echo listens\n", '', '');
 my $listener = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', '-d', $c->conninfo(1) =~ s/dbname=postgres/dbname=latin/r ], '<', \$in, '>', \$heard, '2>', \$err);
 $c->wait_for(sub { $listener->pump_nb; $heard =~ /listens/ }, 30, 'a session listens');
 $c->http(1, '/cluster/resume', '-X', 'POST', '-H', "Authorization: Bearer $admin");
-$c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event": "control".*\}/ }, 30, 'and hears the event');
+$c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event": "control".*\}/ },
+	30, 'and hears the event');
 unlike($heard, qr/rgen|reason/, 'but not its reason, which needs pg_monitor');
 $listener->kill_kill(grace => 1);
 

@@ -306,7 +306,8 @@ qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
 
 	qdb_require_superuser("upgrade the cluster");
 	if (state == NULL || state->upgrade.phase != QDB_UPGRADE_FROZEN)
-		ereport(ERROR, (errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("can export receipts only during an upgrade")));
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("can export receipts only during an upgrade")));
 	range[0] = export_start(state);
 	range[1] = state->upgrade.end_lsn;
 	initStringInfo(&file);
