@@ -74,6 +74,7 @@ char	   *qdb_region = NULL;
 char	   *qdb_upstream = NULL;
 char	   *qdb_restore_tablespaces = NULL;
 int			qdb_clone_rate_kb = 0;
+bool		qdb_require_checksums = true;
 int			qdb_scrub_rate = 4096;
 int			qdb_lost_wal_limit_mb = 1024;
 int			qdb_wal_retention_limit_mb = 4096;
@@ -516,6 +517,10 @@ qdb_define_settings(void)
 	DefineCustomIntVariable("quantadb.clone_rate", "Sets the maximum amount of data per second that this node sends or receives for a clone or rewind.",
 							"0 means no limit.", &qdb_clone_rate_kb, 0, 0, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.require_checksums",
+							 "Requires data checksums for a new cluster, and enables them in every clone.",
+							 "Without data checksums, damage to a page gives wrong answers and can reach all members.",
+							 &qdb_require_checksums, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomIntVariable("quantadb.scrub_rate", "Sets the amount of data per second that a scrub reads.",
 							"0 disables scrubbing.", &qdb_scrub_rate, 4096, 0, MAX_KILOBYTES,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);

@@ -86,6 +86,7 @@ extern char *qdb_peers;			/* additional member addresses, or "" */
 extern char *qdb_region;		/* "" if none is set */
 extern char *qdb_upstream;		/* member to stream from; "" for the primary */
 extern int	qdb_clone_rate_kb;	/* per second; 0: unlimited */
+extern bool qdb_require_checksums;
 extern int	qdb_scrub_rate;		/* kB per second; 0 disables scrubbing */
 extern int	qdb_lost_wal_limit_mb;	/* of WAL kept below quantadb/lost */
 extern int	qdb_wal_retention_limit_mb; /* of WAL kept for members */
