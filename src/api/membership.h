@@ -15,6 +15,7 @@
 #include "fmgr.h"
 #include "utils/jsonb.h"
 
+#include "api/user_data.h"
 #include "core/bootstrap/founding.h"
 #include "core/state/input.h"
 
@@ -24,12 +25,16 @@ typedef struct QdbJoinOptions
 	bool		replace;		/* even a member at another address */
 } QdbJoinOptions;
 
+/* ---- create.c ---- */
+
 /* The work of quantadb_init().  Returns the cluster's ID. */
 extern char *qdb_create_cluster(const char *name);
 
 /* Its two halves.  awaited_standbys is a list as in QdbStandbyWait. */
 extern void qdb_check_creation(void);
 extern char *qdb_create_checked_cluster(const char *name, const char *awaited_standbys);
+
+/* ---- membership.c ---- */
 
 /*
  * Check that this server, or a witness or router member that it would host, can
@@ -46,8 +51,8 @@ extern void qdb_join_cluster(const QdbAddress *address, const QdbTokenText *toke
 /* Make a handle of libcurl trust only the CA in the token, which must outlive the transfer, or the external CA. */
 extern void qdb_require_cluster_certificate(CURL *curl, QdbTokenText *token);
 
-/* Does any database have a table, database or tablespace that initdb did not create? */
-extern bool qdb_has_user_tables(void);
+/* Raise an error if this server is a member, hosts a witness, or, unless or_removed, was removed. */
+extern void qdb_require_stranger(bool or_removed);
 
 /* ---- copy.c ---- */
 

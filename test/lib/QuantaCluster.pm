@@ -187,8 +187,8 @@ sub give_to_owner
 	run_ok('chown', '-R', 'postgres:', $self->node($i)->{data}) if $> == 0;
 }
 
-# initdb (with more arguments: initdb => [...]) and start, loaded and inert; with checksums, so that
-# it can rewind, unless told.
+# initdb (with more arguments: initdb => [...]) and start, loaded and inert; with checksums, unless
+# no_checksums says that the cluster's owner refuses them.
 sub create_first
 {
 	my ($self, $i, %args) = @_;
@@ -198,6 +198,7 @@ sub create_first
 	my @initdb = ("$bindir/initdb", qw(-A trust -U postgres -N -E UTF8 --locale=C), $args{no_checksums} ? without_checksums() : '-k');
 	if ($args{initdb}) { $run->(@initdb, '-D', $node->{data}, @{ $args{initdb} }) }
 	else { QuantaTemplate::initdb($run, $node->{data}, @initdb) }
+	append_file("$node->{data}/postgresql.conf", "quantadb.require_checksums = off\n") if $args{no_checksums};
 	append_file("$node->{data}/postgresql.conf", "include = 'node.conf'\n");
 	$self->write_settings($i, %args);
 	$self->start($i);

@@ -73,6 +73,13 @@ configure() {	# node
 
 form_cluster() {
 	local n token
+	if [ "$(ask 1 'SHOW data_checksums')" = off ]; then
+		on 1 pg_ctlcluster "$major" main stop >&2
+		on 1 runuser -u postgres -- "/usr/lib/postgresql/$major/bin/pg_checksums" --enable \
+			"/var/lib/postgresql/$major/main" >&2
+		on 1 pg_ctlcluster "$major" main start >&2
+		await 1 ask 1 'SELECT 1'
+	fi
 	ask 1 "CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE t (node int, n int); GRANT ALL ON t TO app"
 	ask 1 "SELECT quantadb_init('shop')" >/dev/null
 	await primary ask 1 'SELECT state FROM quantadb_status()'

@@ -72,7 +72,7 @@ $c->write_settings(3);
 $c->start(3);
 $c->sql(3, 'CREATE EXTENSION quantadb; CREATE TABLE own (x int)');
 ($code, undef, $err) = $c->ask_join(3, 1, keep => 1);
-like($err, qr/has user tables/, 'a server of the same machine image is no copy: it is asked about its data');
+like($err, qr/has user data/, 'a server of the same machine image is no copy: it is asked about its data');
 ($code, undef, $err) = $c->ask_join(3, 1);
 $c->wait_for(sub { $c->state(3) eq 'replica' }, 60, 'n3 streams');
 is($c->sql(3, "SELECT to_regclass('own') IS NULL"), 't', 'and is cloned like any other');

@@ -22,8 +22,13 @@ sub changed
 	return join(' ', grep { $before->{$_} ne $now->{$_} } sort keys %$before);
 }
 
+like(($c->sql_try(1, "SELECT quantadb_init('test')"))[2], qr/ERROR:.*synchronous standbys.*HINT:.*quantadb_adopt/s,
+	'quantadb_init() does not end the wait for a synchronous standby');
+QuantaCluster::append_file($c->node(1)->{data} . '/postgresql.conf', "synchronous_standby_names = ''\n");
+$c->sql(1, 'SELECT pg_reload_conf()');
+$c->sql_becomes(1, 'SHOW synchronous_standby_names', '', 'its owner does');
 my $plain = settings();
-like(($c->sql_try(1, "SELECT quantadb_init('test')"))[2], qr/no longer wait for the synchronous standbys/, 'adoption says what it changes');
+$c->sql(1, "SELECT quantadb_init('test')");
 $c->await_primary;
 my $adopted = settings();
 is($adopted->{restore_command}, '', 'an owned setting is in force without a restart');

@@ -86,7 +86,8 @@ sub follow_tutorial
 # Three machines with the README's addresses and the default ports.
 sub readme_servers
 {
-	my ($settings, $hba) = @_;
+	my ($settings, $hba, $checksums) = @_;
+	my ($program, $option) = $checksums =~ m{/bin/(\w+) (\S+) /var/};
 	my $net = QuantaNet->new(3);
 	my $c = QuantaCluster->new(n => 3, net => $net);
 	QuantaNet::run(qw(ip addr add 10.0.0.254/24 dev qdb0));
@@ -96,6 +97,8 @@ sub readme_servers
 		$net->inside($i, qw(ip addr add), "10.0.0.$i/24", qw(dev eth0));
 		@$node{qw(host sql)} = ("10.0.0.$i", 5432);
 		QuantaCluster::run_ok(@{ $node->{enter} }, "$ENV{PG_BINDIR}/initdb", qw(-N -U postgres --auth-local=trust --auth-host=reject), $node->{data});
+		QuantaCluster::run_ok(@{ $node->{enter} }, "$ENV{PG_BINDIR}/$program", $option, '--no-sync', $node->{data})
+		  if $i == 1 && QuantaCluster::server_version() < 18;
 		QuantaCluster::run_ok(@{ $node->{enter} }, 'mkdir', "$c->{dir}/socket$i");
 		QuantaCluster::append_file("$node->{data}/pg_hba.conf", $hba);
 		QuantaCluster::append_file("$node->{data}/postgresql.conf",
@@ -109,10 +112,10 @@ sub follow_readme
 {
 	my @blocks = blocks_to_run('README.md');
 	is(join(' ', map { $_->{language} . (defined $_->{output} ? '+output' : '') } @blocks),
-		'ini conf sql sql sql sh', 'README.md has exactly the blocks that this test runs')
+		'ini conf sh sql sql sql sh', 'README.md has exactly the blocks that this test runs')
 	  or return;
-	my ($settings, $hba, $init, $join, $check, $connect) = map { $_->{code} } @blocks;
-	my $c = readme_servers($settings, $hba);
+	my ($settings, $hba, $checksums, $init, $join, $check, $connect) = map { $_->{code} } @blocks;
+	my $c = readme_servers($settings, $hba, $checksums);
 	my $as_superuser = sub {
 		my ($i, $sql) = @_;
 		my ($status, $out, $err) = QuantaCluster::psql("user=postgres host=$c->{dir}/socket$i", $sql);

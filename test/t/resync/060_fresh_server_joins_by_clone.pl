@@ -15,17 +15,28 @@ $c->init(1);
 
 # Own data is not dropped unless told.
 $c->create_first(2);
-$c->sql(2, 'CREATE EXTENSION quantadb; CREATE TABLE mine (x int)');
+$c->sql(2, 'CREATE EXTENSION quantadb');
+for my $case (
+	[ 'SELECT lo_create(4711)', 'SELECT lo_unlink(4711)' ],
+	[ 'CREATE FUNCTION rate() RETURNS int RETURN 19', 'DROP FUNCTION rate' ],
+	[ 'CREATE SEQUENCE invoices', 'DROP SEQUENCE invoices' ],
+	[ 'CREATE ROLE alice', 'DROP ROLE alice' ])
+{
+	$c->sql(2, $case->[0]);
+	like(($c->ask_join(2, 1, keep => 1))[2], qr/user data/, "consent is needed after $case->[0]");
+	$c->sql(2, $case->[1]);
+}
+$c->sql(2, 'CREATE TABLE mine (x int)');
 my ($code, $out, $err) = $c->ask_join(2, 1, keep => 1);
 isnt($code, 0, 'a server with user tables does not join by accident');
-like($err, qr/user tables.*discard_local_data => true/s, 'the hint says how it would');
+like($err, qr/user data.*discard_local_data => true/s, 'the hint says how it would');
 is($c->sql(2, 'SELECT count(*) FROM mine'), '0', 'its data is there');
 
 # The question runs nothing that others have put into the superuser's path.
 $c->sql(2, q{CREATE FUNCTION trap(oid, int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''trapped''; END';
 	CREATE OPERATOR >= (LEFTARG = oid, RIGHTARG = int, FUNCTION = trap)});
 ($code, $out, $err) = $c->ask_join(2, 1, keep => 1);
-like($err, qr/user tables/, 'and asks with nobody else\'s operators');
+like($err, qr/user data/, 'and asks with nobody else\'s operators');
 
 # Nor where they are in a database that the call is not made in.
 $c->sql(2, 'CREATE DATABASE app');
@@ -33,10 +44,10 @@ my $app = $c->conninfo(2) =~ s/dbname=postgres/dbname=app/r;
 my $peer = '127.0.0.1:' . $c->node(1)->{http};
 my $unused = $c->sql(1, 'SELECT quantadb_join_token()');
 ($code, $out, $err) = QuantaCluster::psql($app, "CREATE EXTENSION quantadb; SELECT quantadb_join('$peer', '$unused')");
-like($err, qr/55000.*user tables/s, 'nor where they are in another database');
+like($err, qr/55000.*user data/s, 'nor where they are in another database');
 $c->sql(2, 'DROP TABLE mine');
 ($code, $out, $err) = $c->ask_join(2, 1, token => $unused, keep => 1);
-like($err, qr/55000.*user tables/s, 'an empty database more counts as data too');
+like($err, qr/55000.*user data/s, 'an empty database more counts as data too');
 $c->sql(2, 'CREATE TABLE mine (x int)');
 
 # Refusals leave the server as it was.
