@@ -51,6 +51,7 @@ extern const QdbCliCommand qdb_cli_drain;
 extern const QdbCliCommand qdb_cli_undrain;
 extern const QdbCliCommand qdb_cli_reclone;
 extern const QdbCliCommand qdb_cli_verify;
+extern const QdbCliCommand qdb_cli_checksums;
 extern const QdbCliCommand qdb_cli_pause;
 extern const QdbCliCommand qdb_cli_resume;
 extern const QdbCliCommand qdb_cli_config;

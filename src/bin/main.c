@@ -23,6 +23,7 @@ static const QdbCliCommand *const commands[] = {
 	&qdb_cli_undrain,
 	&qdb_cli_reclone,
 	&qdb_cli_verify,
+	&qdb_cli_checksums,
 	&qdb_cli_pause,
 	&qdb_cli_resume,
 	&qdb_cli_config,

@@ -36,10 +36,15 @@ cluster_problems(QdbProblemList *list, const QdbStatus *status)
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		const QdbMember *member = status->nodes[i].member;
+		const char *config = qdb_copy_config(member->id);
 		char		names[QDB_REASON_SIZE];
 		QdbConfigItem item;
 
-		if (qdb_config_find(qdb_copy_config(member->id), QDB_CONFIG_RELOAD, &item))
+		if (qdb_config_is(config, "data_checksums", "off") &&
+			!qdb_config_is(config, "quantadb.require_checksums", "off"))
+			qdb_add_problem(list, QDB_PROBLEM_NO_CHECKSUMS, member->id, NULL,
+							"node %s has no data checksums; run \"quantadb checksums\"", member->name);
+		if (qdb_config_find(config, QDB_CONFIG_RELOAD, &item))
 			qdb_add_problem(list, QDB_PROBLEM_RELOAD_FAILED, member->id, NULL,
 							"node %s could not reload its configuration", member->name);
 		if (qdb_count_differences(member->id, names) > 0)

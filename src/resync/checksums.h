@@ -3,7 +3,7 @@
  * checksums.h
  *		Verify pages, and add checksums if the source node has them disabled.
  *
- * pg_checksums is run on one node at a time, so a cluster can temporarily have
+ * Checksums are enabled on one node at a time, so a cluster can temporarily have
  * nodes with and without data checksums.  All pages of a node must match the
  * setting in its own control file.
  *

@@ -107,7 +107,7 @@ name_files(const QdbRelationName *name, Paths *paths)
 
 /*
  * Checksums of reused pages are not computed, so both nodes must have the same
- * checksum setting.  Release 0.1.0 cannot send digests.
+ * checksum setting, and the clone must not change it.  Release 0.1.0 cannot send digests.
  */
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
@@ -115,6 +115,7 @@ qdb_clone_may_borrow(const QdbClone *clone)
 	bool		has_digests = qdb_peer_status(clone->source.member).level > QDB_LEVEL_FIRST;
 
 	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
+		(DataChecksumsEnabled() || !qdb_require_checksums) &&
 		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }
 

@@ -326,11 +326,8 @@ qdb_clone_control(QdbClone *clone)
 	if (control.data.system_identifier != clone->welcome.system_identifier)
 		return qdb_fetch_fail(clone->fetch, "the source node's control file has a different system identifier");
 
-	/*
-	 * All pages have them, whoever they came from: a node that had checksums
-	 * keeps them.
-	 */
-	if (DataChecksumsEnabled())
+	/* Every fetched page has a checksum, whatever its source.  A reused one has it only if this node had them. */
+	if (DataChecksumsEnabled() || (qdb_require_checksums && !clone->borrows))
 		control.data.data_checksum_version = PG_DATA_CHECKSUM_VERSION;
 	control.data.state = DB_IN_ARCHIVE_RECOVERY;
 	control.data.minRecoveryPoint = clone->min_recovery;

@@ -66,6 +66,7 @@
 	K(SHARED_READ_ONLY, "shared_tables_read_only", WARNING, "quantadbsharedtablesreadonly") \
 	K(SEQUENCE_LOW, "sequence_runs_out", WARNING, "quantadbsequencerunsout") \
 	K(SHARD_UNHEALTHY, "shard_unhealthy", WARNING, "quantadbshardunhealthy") \
+	K(NO_CHECKSUMS, "no_checksums", NOTICE, "a-node-has-no-data-checksums") \
 	K(RECENT_ELECTION, "recent_election", NOTICE, "quantadbfailover") \
 	K(DRAINED, "member_drained", NOTICE, "a-node-is-drained") \
 	K(FREQUENT_ELECTIONS, "frequent_elections", NOTICE, "quantadbflapping") \
