@@ -72,6 +72,9 @@ typedef struct QdbFeature
 	bool		(*switchover_is_unsafe) (uint64 target, char why[QDB_REASON_SIZE]);
 	int			(*member_differences) (uint64 member, char names[QDB_REASON_SIZE]);
 
+	/* In the resync worker of a server that joins, before it copies data.  It can wait.  Returns NULL or a refusal. */
+	const char *(*why_not_join) (uint64 primary, const char **hint);
+
 	/* In any process of a member; see base/datadir/damage.h.  Returns NULL or a static text. */
 	const char *(*why_tables_are_wrong) (void);
 

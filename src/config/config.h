@@ -116,6 +116,14 @@ extern char *qdb_ignore_differences;
 /* Returns a palloc'd description of this process's settings and the authentication files. */
 extern char *qdb_describe_own_config(bool reload_failed);
 
+/* The rules of this server's pg_hba.conf in that form, which lacks their options. */
+extern char *qdb_describe_own_rules(void);
+
+/* ---- joining.c ---- */
+
+/* Implements why_not_join of QdbFeature. */
+extern const char *qdb_why_not_join(uint64 primary, const char **hint);
+
 /* ---- inner_tablespaces.c ---- */
 
 #define QDB_INNER_TABLESPACES	"tablespaces_in_data_directory"

@@ -13,6 +13,7 @@
 #include "base/feature.h"
 #include "common/hashfn.h"
 #include "core/shards/shard_check.h"
+#include "failover/failover.h"
 #include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"
 #include "server/hba.h"
@@ -108,13 +109,27 @@ take_line(const TokenizedAuthLine *line, void *arg)
 }
 
 static AuthFile
-put_auth_file(StringInfo config, const char *name, const char *path)
+read_auth_file(const char *path)
 {
 	AuthFile	file = {.complete = true};
 
 	initStringInfo(&file.all);
 	initStringInfo(&file.rules);
 	qdb_visit_auth_file(path, take_line, &file);
+	return file;
+}
+
+char *
+qdb_describe_own_rules(void)
+{
+	return read_auth_file(HbaFileName).rules.data;
+}
+
+static AuthFile
+put_auth_file(StringInfo config, const char *name, const char *path)
+{
+	AuthFile	file = read_auth_file(path);
+
 	if (!qdb_config_lists(qdb_ignore_differences, name))
 		put_item(config, name, false, psprintf("%d lines, digest %08x", file.nlines, digest_of(file.all.data)));
 	return file;
@@ -143,6 +158,10 @@ qdb_describe_own_config(bool reload_failed)
 	initStringInfo(&config);
 	put_pending(&config, reload_failed);
 	hba = put_auth_file(&config, "pg_hba.conf", HbaFileName);
+	if (qdb_rules_of_config(qdb_installed_config()) != NULL)
+		put_item(&config, QDB_CONFIG_SHARED_RULES, false, "on");
+	if (qdb_data_is_encrypted())
+		put_item(&config, QDB_CONFIG_ENCRYPTED, false, "on");
 	(void) put_auth_file(&config, "pg_ident.conf", IdentFileName);
 	if (!qdb_config_lists(qdb_ignore_differences, QDB_INNER_TABLESPACES))
 		put_item(&config, QDB_INNER_TABLESPACES, false, qdb_inner_tablespaces());

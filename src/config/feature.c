@@ -108,4 +108,5 @@ const QdbFeature qdb_config_feature = {
 	.cluster_problems = cluster_problems,
 	.switchover_is_unsafe = find_switchover_harm,
 	.member_differences = qdb_count_differences,
+	.why_not_join = qdb_why_not_join,
 };

@@ -162,4 +162,12 @@ extern bool qdb_is_empty_directory(const char *path);
 /* A name below the location that nobody else uses. */
 extern void qdb_own_tablespace_dir(const char *location, uint64 member, char *path);
 
+/* ---- storage.c ---- */
+
+/* Does the data directory use fscrypt or dm-crypt? */
+extern bool qdb_data_is_encrypted(void);
+
+/* qdb_why_exposed() for a tablespace's location on this machine. */
+extern const char *qdb_why_location_is_exposed(const char *location);
+
 #endif							/* QDB_FAILOVER_H */

@@ -6,7 +6,8 @@
  * PostgreSQL shuts a standby down if it replays CREATE TABLESPACE and the
  * directory does not exist.  In a cluster, a single statement could stop all
  * replicas, and with them the quorum.  A member therefore creates the
- * directory, or places the tablespace elsewhere and logs that.  Members that
+ * directory, or places the tablespace elsewhere and logs that.  It also avoids a
+ * location that is less protected than its data directory.  Members that
  * share a machine each get their own directory, because PostgreSQL would let
  * them write to the same files.  The same holds for a backup that is restored
  * beside its original.
@@ -82,8 +83,10 @@ qdb_own_tablespace_dir(const char *location, uint64 member, char *path)
 void
 qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 {
-	bool		is_nested = qdb_restore_tablespaces[0] == '\0' && qdb_is_in_server_directory(location);
-	bool		usable = !is_nested && is_usable(location);
+	bool		is_restore = qdb_restore_tablespaces[0] != '\0';
+	bool		is_nested = !is_restore && qdb_is_in_server_directory(location);
+	const char *exposed = is_restore || is_nested ? NULL : qdb_why_location_is_exposed(location);
+	bool		usable = !is_nested && exposed == NULL && is_usable(location);
 
 	if (is_nested)
 	{
@@ -111,17 +114,19 @@ qdb_place_tablespace(Oid oid, const char *location, char *chosen)
 		}
 	}
 	/* A restored directory may be moved, which would break a link into it. */
-	if (qdb_restore_tablespaces[0] != '\0')
+	if (is_restore)
 		ereport(ERROR,
 				(errcode_for_file_access(),
 				 errmsg("could not use directory \"%s\" for tablespace %u: %m", chosen, oid),
 				 errhint("Create the directory, or set PGBACKREST_TABLESPACE_MAP_ALL to a directory for all tablespaces.")));
 	snprintf(chosen, MAXPGPATH, "%s/%s/%u", DataDir, QDB_TABLESPACES_DIR, oid);
 	ereport(WARNING,
-			(errcode_for_file_access(),
+			(exposed != NULL ? errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE) : errcode_for_file_access(),
+			 exposed != NULL ?
+			 errmsg("[failover] placing tablespace %u in the data directory: directory \"%s\" %s", oid, location, exposed) :
 			 errmsg("[failover] placing tablespace %u in the data directory: could not use directory \"%s\": %m", oid, location),
 			 errdetail("This node stores the files of the tablespace in \"%s\" instead. pgBackRest cannot back up such a node.", chosen),
-			 errhint("Create the directory and make the PostgreSQL system user its owner. Then stop this server, move the files there, and point the symbolic link \"pg_tblspc/%u\" to the directory.", oid)));
+			 errhint("Create the directory on the right volume, and make the PostgreSQL system user its owner. Then stop this server, move the files there, and point the symbolic link \"pg_tblspc/%u\" to the directory.", oid)));
 	if (!is_usable(chosen))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not create directory \"%s\": %m", chosen)));
 }

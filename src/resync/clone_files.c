@@ -26,6 +26,7 @@
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
 #include "base/datadir/nested_tablespace.h"
+#include "base/feature.h"
 #include "resync/referee.h"
 #include "resync/small_files.h"
 #include "failover/failover.h"
@@ -99,10 +100,13 @@ remove_staged_state_files(QdbClone *clone)
 static const char *
 choose_location(QdbClone *clone, const char *location, char *chosen)
 {
-	if (qdb_is_in_server_directory(location))
+	const char *why = qdb_is_in_server_directory(location) ? "is in a directory that the clone replaces" :
+		qdb_why_location_is_exposed(location);
+
+	if (why != NULL)
 	{
 		qdb_own_tablespace_dir(psprintf("%s/" QDB_TABLESPACES_DIR, DataDir), clone->self.member, chosen);
-		return "is in a directory that the clone replaces";
+		return why;
 	}
 	if (!qdb_is_empty_directory(location))
 	{
@@ -124,6 +128,12 @@ make_tablespace(QdbClone *clone, Oid oid, const char *location)
 	snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%u", oid);
 	if (qdb_name_exists(link))
 		return true;			/* from an earlier attempt */
+
+	/* A member must get its data back, but whoever adds a server can prepare it. */
+	if (clone->joining && !qdb_is_in_server_directory(location) &&
+		(why = qdb_why_location_is_exposed(location)) != NULL)
+		return qdb_clone_refuse(clone, "Mount or encrypt the storage, create the directory there, and join again.",
+								"tablespace directory \"%s\" %s", location, why);
 	why = choose_location(clone, location, chosen);
 	strlcpy(path, chosen, sizeof(path));
 	if (pg_mkdir_p(path, pg_dir_create_mode) != 0 && errno != EEXIST)
@@ -558,6 +568,18 @@ fetch_files(FileSink *sink)
 	return qdb_fetch_finish(sink->clone->fetch);
 }
 
+/* A witness gets no data that clients could read. */
+static bool
+may_hold_data(QdbClone *clone)
+{
+	const char *why = NULL;
+	const char *hint = "";
+
+	if (clone->joining && !clone->self.witness)
+		qdb_ask_features(why, why_not_join, clone->holder.member, &hint);
+	return why == NULL || qdb_clone_refuse(clone, hint, "%s", why);
+}
+
 bool
 qdb_clone_files(QdbClone *clone)
 {
@@ -567,7 +589,7 @@ qdb_clone_files(QdbClone *clone)
 	sink->clone = clone;
 	sink->fd = -1;
 	ok = make_folder(clone, "pg_wal") && make_folder(clone, "pg_tblspc") &&
-		remove_staged_state_files(clone) && take_manifest(clone, sink) &&
+		remove_staged_state_files(clone) && take_manifest(clone, sink) && may_hold_data(clone) &&
 		qdb_clone_consult_referee(clone, &sink->files);
 	if (!clone->resumed)
 		clone->state.bytes_total = clone->self.witness ? 0 : clone->info.bytes;

@@ -115,3 +115,39 @@ qdb_config_stops_archiving(const char *primary, const char *target)
 		(qdb_config_is(target, "archive_command", "") && qdb_config_find(primary, "archive_command", &command) &&
 		 command.value[0] != '\0');
 }
+
+static bool
+ends_with(const char *text, const char *end)
+{
+	return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+}
+
+static bool
+has_rule(const char *config, const char *rule)
+{
+	QdbConfigItem item;
+
+	while (qdb_config_next(&config, &item))
+	{
+		if (strcmp(item.name, QDB_CONFIG_RULE) == 0 && strcmp(item.value, rule) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Shared rules replace a member's host rules as it starts.  That moment is tolerated only for the rules of initdb. */
+bool
+qdb_config_find_extra_trust(const char *config, const char *primary, QdbConfigItem *rule)
+{
+	bool		shared = qdb_config_is(primary, QDB_CONFIG_SHARED_RULES, "on");
+
+	while (qdb_config_next(&config, rule))
+	{
+		bool		loopback = ends_with(rule->value, " 127.0.0.1/32 trust") || ends_with(rule->value, " ::1/128 trust");
+
+		if (strcmp(rule->name, QDB_CONFIG_RULE) == 0 && ends_with(rule->value, " trust") && !(shared && loopback) &&
+			!has_rule(primary, rule->value))
+			return true;
+	}
+	return false;
+}

@@ -6,7 +6,9 @@
  * Each line has a name, a tab, "R" if a restart is pending or else "-", a tab
  * and the value.  Lines named QDB_CONFIG_RULE are the rules of pg_hba.conf, in
  * order.  QDB_CONFIG_RELOAD says why the last reload failed, and
- * QDB_CONFIG_RESTART lists the parameters that wait for a restart.  Names that
+ * QDB_CONFIG_RESTART lists the parameters that wait for a restart.
+ * QDB_CONFIG_SHARED_RULES says that the host rules are the cluster's, and
+ * QDB_CONFIG_ENCRYPTED that the data directory is encrypted.  Names that
  * begin with "#" are not compared.
  *
  */
@@ -22,6 +24,8 @@
 #define QDB_CONFIG_RULE			"#"
 #define QDB_CONFIG_RELOAD		"#reload"
 #define QDB_CONFIG_RESTART		"#restart"
+#define QDB_CONFIG_SHARED_RULES	"#shared_rules"
+#define QDB_CONFIG_ENCRYPTED	"#encrypted"
 
 typedef struct QdbConfigItem
 {
@@ -46,5 +50,8 @@ extern int	qdb_config_differences(const char *config, const char *other, char *n
 
 /* Does the primary archive WAL while the target would not? */
 extern bool qdb_config_stops_archiving(const char *primary, const char *target);
+
+/* Finds a rule that admits clients without authentication, and that the primary's configuration lacks. */
+extern bool qdb_config_find_extra_trust(const char *config, const char *primary, QdbConfigItem *rule);
 
 #endif							/* QDB_CORE_CONFIG_DIFFERENCES_H */

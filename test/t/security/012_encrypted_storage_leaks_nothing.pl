@@ -79,6 +79,14 @@ $c->create_first(1, initdb => [ '--wal-segsize=1', "--waldir=$disk/wal/pg_wal" ]
 $c->init(1);
 $c->sql(1, $_) for "CREATE TABLESPACE space LOCATION '$disk/space'", 'CREATE TABLE t (v text)', insert('cloned'),
   'CREATE TABLE in_space TABLESPACE space AS TABLE t';
+{
+	local $c->node(2)->{data} = "$c->{dir}/unencrypted";
+	$c->create_first(2, initdb => ['--wal-segsize=1']);
+	$c->sql(2, 'CREATE EXTENSION quantadb');
+	like(($c->ask_join(2, 1))[2], qr/ERROR:.*directory is encrypted, but/s, 'a server on plain storage cannot join');
+	$c->stop(2);
+	ok(!has_marker('cloned', $c->node(2)->{data}), 'and has received no row');
+}
 $c->create_first($_, initdb => ['--wal-segsize=1']) for 2, 3;
 $c->join_fresh(2);
 $c->join_witness(3);
@@ -98,12 +106,20 @@ $c->becomes(sub { events('rewind_done') }, 1, 'the old primary is rewound');
 $c->wait_complete;
 ok(has_marker('lost', "$data/quantadb/lost"), 'and has saved its diverged WAL');
 
+my $location = q{SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE spcname = 'exposed'};
+make_directory("$disk/exposed");
+$c->sql(2, "CREATE TABLESPACE exposed LOCATION '$disk/exposed'");
+$c->wait_replayed(1, 2);
+like($c->sql(1, $location), qr/^\Q$data\E/, 'a replica avoids a location that is not encrypted');
+
 $c->stop(1);
 $c->sql(2, insert('recloned'));
 $c->remove_old_wal(2);
 $c->start(1);
 $c->becomes(sub { events('clone_done') }, 1, 'it is cloned after the WAL that it needs was removed');
 $c->wait_complete;
+like($c->sql(1, $location), qr/^\Q$data\E/, 'the clone avoids that location too');
+$c->sql(2, 'DROP TABLESPACE exposed');
 $c->wait_replayed(1, 2);
 my $rows = $c->fingerprint(2);
 is($c->fingerprint(1), $rows, 'and then has the same tables as the primary');
@@ -129,6 +145,7 @@ SKIP:
 	is_deeply([ grep { my $part = $_; !grep { index($_, $part) >= 0 } keys %written } qw(/quantadb/lost/ /quantadb/keys/ /quantadb/raft/ /quantadb_witness/) ],
 		[], 'it has seen saved WAL, keys, the Raft log and the witness');
 	my $inside = join('|', @encrypted);
+	delete @written{ grep { m{^\Q$c->{dir}\E/unencrypted/} } keys %written };
 	my $of_postgresql = qr{^\Q$c->{dir}\E/(?:n\d\.log|\.s\.PGSQL\.\d+\.lock)$|^/dev/shm/PostgreSQL\.\d+$};
 	is_deeply([ sort grep { !m{^\Q$disk\E/(?:$inside)/} && !/$of_postgresql/ } keys %written ], [],
 		q{only PostgreSQL's logs, socket locks and shared memory are outside the encrypted directories});
