@@ -122,8 +122,8 @@ report_durability(const QdbStandbyWait *wait, int nstandbys)
 				 errdetail("A standby counts if it has joined, or if it matches %s.", wait->names)));
 	else
 		ereport(NOTICE,
-				(errmsg("commits remain asynchronous until the cluster has more voters"),
-				 errdetail("From then on, they wait for a majority of the voters.")));
+				(errmsg("commits remain asynchronous until a standby has joined and caught up"),
+				 errdetail("From then on, they wait for that standby, and later for a majority of the voters.")));
 	if (nstandbys == 1)
 		ereport(NOTICE,
 				(errmsg("a cluster of two servers does not fail over"),

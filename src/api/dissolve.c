@@ -28,6 +28,7 @@
 #include "api/sql.h"
 #include "base/former_slots.h"
 #include "base/standby_wait.h"
+#include "core/wal/standby_wait.h"
 #include "server/wait_event.h"
 
 #define ANSWER_US			(30 * INT64CONST(1000000))
@@ -135,7 +136,19 @@ is_data_standby(const QdbMember *member)
 static bool
 is_synchronous(const QdbState *state)
 {
-	return qdb_count_voters(state) > 1 && !state->settings.async;
+	return (qdb_count_voters(state) > 1 || qdb_depends_on_learner(state)) && !state->settings.async;
+}
+
+/* The standbys leave one by one, and the wait that takes over is for only one of them (I21). */
+static void
+require_one_standby(const QdbState *state)
+{
+	if (is_synchronous(state) && qdb_count_voters(state) > 3)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot dissolve a cluster whose commits wait for %u standbys", qdb_count_voters(state) / 2),
+				 errdetail("While the standbys leave, and afterwards, commits would wait for only one."),
+				 errhint("If that is acceptable, first reduce the voters to three with quantadb_set_role() or quantadb_remove().")));
 }
 
 /* Names are only added, so that a repeated call does not forget the standbys that have left. */
@@ -218,6 +231,7 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 				 errhint("%s", qdb_primary_hint())));
 	InitMaterializedSRF(fcinfo, 0);
 	state = qdb_copy_state();
+	require_one_standby(state);
 	wait = plan_wait(state);
 	put_steps(fcinfo, state,
 			  complete_conninfo(text_to_cstring(PG_GETARG_TEXT_PP(0)), qdb_advertise_host)->data);
@@ -237,10 +251,6 @@ qdb_sql_dissolve(PG_FUNCTION_ARGS)
 				 errdetail("When this node leaves, it sets \"synchronous_standby_names\" to ANY 1 (%s).", wait->names)));
 	else
 		ereport(NOTICE, (errmsg("commits will not wait for any standby")));
-	if (is_synchronous(state) && qdb_count_voters(state) > 3)
-		ereport(WARNING,
-				(errmsg("commits will wait for one standby instead of %u", qdb_count_voters(state) / 2),
-				 errhint("Change \"synchronous_standby_names\" after the last step.")));
 	return (Datum) 0;
 }
 

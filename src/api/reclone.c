@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "core/election/quorum.h"
 #include "core/election/steps.h"
+#include "core/wal/standby_wait.h"
 
 #define REQUEST_TIMEOUT_MS	10000
 
@@ -37,6 +38,21 @@ is_needed(const QdbStatus *status)
 			others[n++] = node->member->id;
 	}
 	return !qdb_is_majority(status->state, others, n);
+}
+
+/* Do commits wait for this learner, and for no other that streams (I38)? */
+static bool
+is_only_learner(const QdbStatus *status)
+{
+	if (status->state->settings.async || status->node_state != QDB_NODE_REPLICA ||
+		!qdb_depends_on_learner(status->state) || !qdb_is_data_learner(qdb_member_by_id(status->state, status->self)))
+		return false;
+	for (const QdbNodeStatus *node = status->nodes; node < status->nodes + status->nnodes; node++)
+	{
+		if (!node->self && qdb_is_data_learner(node->member) && qdb_node_is_working(node))
+			return false;
+	}
+	return true;
 }
 
 /* The name guards against a call that reaches another node, as through the router. */
@@ -70,6 +86,11 @@ qdb_sql_reclone(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot clone node \"%s\": commits need it for their majority", own),
 				 errhint("Wait until the other voters are streaming, or take this node's vote with quantadb_set_role().")));
+	if (is_only_learner(status))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot clone node \"%s\": commits need it for their second copy", own),
+				 errhint("To accept commits with one copy during the clone, set the cluster setting \"durability\" to \"async\".")));
 	request->kind = QDB_REQ_RECLONE;
 	request->args.reclone.membership = status->state->membership;
 	qdb_run_request(request, REQUEST_TIMEOUT_MS, "clone the node");

@@ -32,8 +32,8 @@ qdb_flush_to_quorum(uint64 epoch, XLogRecPtr lsn)
 	long		pause_us = FIRST_PAUSE_US;
 
 	XLogFlush(lsn);
-	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != epoch || pg_atomic_read_u64(&qdb_shared->quorum.lsn) < lsn) &&
-		   !is_asynchronous())
+	while ((pg_atomic_read_u64(&qdb_shared->quorum.epoch) != epoch ||
+			pg_atomic_read_u64(&qdb_shared->quorum.released) < lsn) && !is_asynchronous())
 	{
 		if (!PostmasterIsAlive())
 			proc_exit(1);

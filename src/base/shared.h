@@ -324,7 +324,15 @@ typedef struct QdbSharedQuorum
 	pg_atomic_uint64 record_end;	/* of a recent record within lsn (I30) */
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
+	pg_atomic_uint64 released;	/* commits up to here are acknowledged; it can be before lsn (I21, I38, I39) */
 } QdbSharedQuorum;
+
+/* What commits wait for besides the quorum (cluster/replicas/copies.c).  The initial zeros release the least. */
+typedef struct QdbSharedCopies
+{
+	bool		ignores_learners;	/* none has caught up yet (I38); under state_lock */
+	pg_atomic_uint64 witness_limit; /* a witness releases no commit beyond it (I39) */
+} QdbSharedCopies;
 
 /*
  * Strict reads on a replica.  Backends take tickets, and the coordinator
@@ -487,6 +495,7 @@ typedef struct QdbShared
 	QdbSharedReceiver receiver; /* walreceiver, or the worker in its place */
 	QdbSharedAhead ahead;		/* that worker */
 	QdbSharedQuorum quorum;		/* streamer */
+	QdbSharedCopies copies;		/* coordinator */
 	QdbSharedStandbyWait standby_wait;	/* walsenders write the positions */
 	QdbFormerSlot former_slots[QDB_MAX_MEMBERS];	/* coordinator and streamer */
 	QdbSharedReplay replay;		/* startup, coordinator, backends */

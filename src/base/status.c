@@ -23,6 +23,7 @@
 #include "core/election/witness.h"
 #include "core/problems/judge.h"
 #include "core/state/input.h"
+#include "core/wal/standby_wait.h"
 
 /* The coordinator turns many times a second; one that stands still is stuck. */
 #define COORDINATOR_STUCK_US	(5 * INT64CONST(1000000))
@@ -618,6 +619,19 @@ qdb_collect_problems(const QdbStatus *status)
 	return list;
 }
 
+/* Only the primary knows this.  Of several learners, a commit waits for any one. */
+static bool
+is_awaited(const QdbStatus *status, const QdbMember *member)
+{
+	int			learners = 0;
+
+	for (int i = 0; i < status->nnodes; i++)
+		learners += qdb_is_data_learner(status->nodes[i].member);
+	return status->may_write && learners == 1 && qdb_is_data_learner(member) &&
+		qdb_depends_on_learner(status->state) && !qdb_shared->copies.ignores_learners &&
+		!qdb_shared->standby_wait.active;
+}
+
 static void
 list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
 {
@@ -631,7 +645,8 @@ list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
 			.lag_us = status->nodes[i].lag_us,
 			.slots_lost = &status->nodes[i].slots_lost,
 			.streaming = status->nodes[i].upstream != NULL,
-			.pace = status->nodes[i].pace
+			.pace = status->nodes[i].pace,
+			.awaited = is_awaited(status, status->nodes[i].member)
 	};
 }
 

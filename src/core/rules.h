@@ -50,6 +50,7 @@ typedef enum QdbRule
 	QDB_RULE_WITNESS_NO_PRIMARY,	/* I7: who has no tables is never primary */
 	QDB_RULE_WITNESS_BEGIN,		/* I5: it begins anew where all voters have
 								 * WAL */
+	QDB_RULE_LEARNER_WAIT,		/* I38: the wait outlasts the learner's stream */
 	QDB_RULE_ROUTER_NO_VOTE,	/* I11: a router member never becomes a voter */
 	QDB_RULE_REPLACE_NO_VOTE,	/* I16: a replacement does not inherit a vote */
 	QDB_RULE_ONE_REPLACEMENT,	/* I13: one voter is replaced at a time */

@@ -170,10 +170,11 @@ sub clone_needed
 {
 	my ($c, $role) = @_;
 	my $p = $c->primary or return;
-	my $away = ChaosFault::victim($c, 'replica') or return;
+	# A witness keeps the WAL that a data node lacks, so only the witness itself can be left behind.
+	my ($witness) = grep { $c->is_witness($_) } $c->all;
+	my $away = $witness // ChaosFault::victim($c, 'replica') or return;
 	my ($third) = grep { $_ != $p && $_ != $away } $c->all;
-	# A witness has no tables to take over with, or to clone from.
-	my $lost = $role eq 'primary' && !$c->is_witness($third) ? $p : $third;
+	my $lost = $role eq 'primary' ? $p : $third;
 	$c->kill_all($away);
 	$c->outrun($p, $away);
 	$c->kill_all($lost);

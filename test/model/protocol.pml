@@ -27,8 +27,8 @@
  *   WITNESS   node 2 has no tables: it never becomes the primary, passes its WAL to a
  *             candidate, and may restart its log with only the last entries
  *   BEYOND_LIMIT  with WITNESS: the witness also restarts its log while the other voter lacks
- *             WAL that is beyond the retention limit.  A commit may then be on only one disk,
- *             but no primary accepts writes without it
+ *             WAL that is beyond the retention limit.  copies.pml has the rules that keep a
+ *             commit from depending on it.  Even without them, no primary lacks a commit
  *
  * Mutations, each of which must give a counterexample, but for NO_GATE, where none is
  * known within bounds that can be searched:

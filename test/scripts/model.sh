@@ -97,6 +97,16 @@ run "the_wait_ends_after_the_count" violated "-DSEPARATE_COUNT"
 run "a_standby_leaves_without_a_list" violated "-DUNCHECKED_LEAVE"
 run "the_primary_leaves_before_the_setting" violated "-DLATE_SETTING"
 
+model=copies
+run "a_learner_has_the_second_copy" holds ""
+run "a_witness_has_the_second_copy" holds "-DWITNESS"
+run "a_witness_removes_needed_wal" violated "-DWITNESS -DEARLY_REMOVAL"
+run "a_witness_forgets_what_is_needed" violated "-DWITNESS -DUNKNOWN_HAS_ALL"
+run "a_witness_with_a_gap_counts" violated "-DWITNESS -DANY_WITNESS"
+run "a_witness_counts_without_a_limit" violated "-DWITNESS -DNO_LIMIT"
+run "a_restart_ends_the_wait_for_a_learner" violated "-DVOLATILE_WAIT"
+run "a_withdrawn_vote_ends_that_wait" violated "-DEARLY_END"
+
 model=shards
 exhaustive "shards" holds ""
 exhaustive "a_deposed_caller_rolls_back" violated "-DOLD_ROLLBACKS"

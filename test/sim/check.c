@@ -11,6 +11,8 @@
  */
 #include "sim.h"
 
+#include "core/wal/standby_wait.h"
+
 #include <inttypes.h>
 
 /* Loss is allowed: by force, or under async. */
@@ -243,6 +245,40 @@ is_on_quorum(const QdbState *state, uint32 index, uint32 id, int *have, int *vot
 	return *have > *voters / 2;
 }
 
+/* ---- I38: once a learner has caught up with the only voter, commits are on a learner ---- */
+
+/* The promise outlives the primary's memory.  It is made anew whenever the members or their roles have changed. */
+void
+sim_note_learner_wait(SimNode * node)
+{
+	const QdbState *state = &node->shared->state;
+	uint64		members = state->membership;
+
+	for (const QdbMember *member = state->members; member < state->members + state->nmembers; member++)
+		members = members * 1021 + member->id * 8 + member->role * 2 + member->alone;
+	if (members != sim.ghost.learner_members)
+		sim.ghost.awaits_learner = 0;
+	sim.ghost.learner_members = members;
+	if (sim.ghost.awaits_learner == 0 && !node->shared->copies.ignores_learners)
+	{
+		sim.ghost.awaits_learner = node->disk.identity.member;
+		sim.ghost.learner_from = node->released;
+	}
+}
+
+static bool
+is_on_learner(const QdbState *state, uint32 index, uint32 id)
+{
+	for (const QdbMember *member = state->members; member < state->members + state->nmembers; member++)
+	{
+		const SimNode *node = qdb_is_data_learner(member) ? node_of_member(member->id) : NULL;
+
+		if (node != NULL && index < node->disk.log.flushed && node->disk.log.rec[index].id == id)
+			return true;
+	}
+	return false;
+}
+
 void
 sim_check_commit(SimNode * node, uint32 index, uint32 id, uint64 epoch, bool async)
 {
@@ -263,6 +299,10 @@ sim_check_commit(SimNode * node, uint32 index, uint32 id, uint64 epoch, bool asy
 	if (!is_on_quorum(state, index, id, &have, &voters) && !sim.ghost.was_wiped && !sim.ghost.was_async &&
 		!sim.ghost.was_damaged)
 		sim_violation("I5", "%s acknowledges a commit at %u that %d of %d voters have", node->host, index, have, voters);
+	if (sim.ghost.awaits_learner == node->disk.identity.member && qdb_depends_on_learner(state) &&
+		sim_lsn(index + 1) > sim.ghost.learner_from && !is_on_learner(state, index, id) && !sim.ghost.was_wiped &&
+		!sim.ghost.was_async && !sim.ghost.was_damaged)
+		sim_violation("I38", "%s acknowledges a commit at %u that no learner has", node->host, index);
 	sim_trace(node, "acknowledges the commit at %u", index);
 	sim.ghost.acks++;
 	sim.ghost.committed[index] = id;

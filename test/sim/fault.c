@@ -91,6 +91,12 @@ lean_towards(SimProfile * p, int rule)
 		case SIM_RULE_FORGET_ACKS:
 			p->clones = true;
 			break;
+		case QDB_RULE_LEARNER_WAIT:
+			p->voters = 1;
+			p->members = true;
+			p->wipes = false;
+			p->length_us = 6 * SIM_SECOND;
+			break;
 		default:
 			p->power_loss = true;
 			p->steps = 12;

@@ -85,6 +85,7 @@ static const struct
 	[QDB_RULE_OWN_NUMBERS] = {"own_numbers"},
 	[QDB_RULE_WITNESS_NO_PRIMARY] = {"seats_for_who_has_tables"},
 	[QDB_RULE_WITNESS_BEGIN] = {"begin_of_a_witness"},
+	[QDB_RULE_LEARNER_WAIT] = {"wait_for_a_learner"},
 	[QDB_RULE_ROUTER_NO_VOTE] = {"router_never_votes"},
 	[QDB_RULE_REPLACE_NO_VOTE] = {"replacement_has_no_vote"},
 	[QDB_RULE_ONE_REPLACEMENT] = {"one_replacement_at_a_time"},

@@ -825,6 +825,7 @@ qdb_retention_turn(void)
 {
 }
 
+int			qdb_wal_retention_limit_mb = 4096;
 int			wal_segment_size = 16 * 1024 * 1024;
 
 void

@@ -380,6 +380,9 @@ typedef struct SimGhost
 	bool		change_open;
 	int			wiped;			/* disks lost */
 	bool		forced;			/* loss was allowed */
+	uint64		awaits_learner; /* the primary that has begun to; 0 none */
+	uint64		learner_members;	/* a digest of the members and their roles */
+	XLogRecPtr	learner_from;	/* it had released commits up to here */
 	bool		was_async;
 	bool		was_wiped;
 	bool		was_damaged;	/* so an ack may arrive for WAL that is gone */
@@ -711,6 +714,7 @@ extern void sim_join(SimNode * node, int role);
 /* ---- check.c ---- */
 extern void sim_check_node(SimNode * node);
 extern void sim_check_applied(SimNode * node, const QdbCommand *command, QdbResult result, const QdbState *state);
+extern void sim_note_learner_wait(SimNode * node);
 extern void sim_check_commit(SimNode * node, uint32 index, uint32 id, uint64 epoch, bool async);
 extern void sim_check_read(SimNode * node, uint32 n, uint32 acked, const char *how);
 extern void sim_check_cut(SimNode * node, uint32 n, const char *why);

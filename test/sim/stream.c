@@ -12,7 +12,9 @@
  */
 #include "sim.h"
 
+#include "core/election/witness.h"
 #include "core/wal/ahead.h"
+#include "core/wal/standby_wait.h"
 
 #define MAX_CONNECTIONS		64
 #define MAX_MESSAGES		64		/* under way, one direction */
@@ -368,6 +370,20 @@ send_wal(SimNode * node, SimStream * stream)
 	}
 }
 
+/* As find_limit in src/wal/release.c. */
+static XLogRecPtr
+limit_release(QdbShared *shared, const QdbAck *acks, size_t n, XLogRecPtr quorum)
+{
+	const QdbState *state = &shared->state;
+	XLogRecPtr	witness_limit = pg_atomic_read_u64(&shared->copies.witness_limit);
+
+	if (!shared->copies.ignores_learners && qdb_depends_on_learner(state))
+		quorum = Min(quorum, qdb_learner_lsn(state, acks, n));
+	if (qdb_has_voting_witness(state))
+		quorum = Min(quorum, qdb_quorum_within_limit(state, acks, n, witness_limit));
+	return quorum;
+}
+
 /* As count_acks and qdb_count_and_release in src/wal/release.c. */
 static void
 count_and_release(SimNode * node)
@@ -420,7 +436,9 @@ count_and_release(SimNode * node)
 	if (quorum.lsn < shared->seat.record_end)
 		return;
 	node->released_async = state->settings.async;
-	node->released = Max(node->released, node->released_async ? own : quorum.lsn);
+	node->released = Max(node->released, node->released_async ? own : limit_release(shared, acks, n, quorum.lsn));
+	pg_atomic_write_u64(&shared->quorum.released, node->released);
+	sim_note_learner_wait(node);
 	sim_released(node);
 }
 

@@ -187,7 +187,19 @@ writers_wait_before_the_limit_of_slots(void)
 	CHECK(bounds_are(100, 600, 600));
 }
 
+static void
+writers_stay_near_the_commits_that_are_released(void)
+{
+	begin(1);
+	view.released = MB(3000);
+	look(0, 3000, 3000, 0, 0);
+	CHECK(is_unbounded());
+	look(1, 4000, 4000, 0, 0);
+	CHECK(bounds_are(1000, 5000, 0));
+}
+
 static const Test tests[] = {
+	TEST(writers_stay_near_the_commits_that_are_released),
 	TEST(a_slower_voter_keeps_its_wal_while_it_advances_and_the_disk_has_room),
 	TEST(writers_wait_before_the_limit_of_slots),
 	TEST(the_quorum_keeps_its_wal_even_if_it_stalls),

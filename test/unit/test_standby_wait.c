@@ -53,7 +53,29 @@ asynchronous_durability_ends_the_wait(void)
 	state.settings.async = false;
 }
 
+static void
+a_learner_is_awaited_from_its_catching_up_until_its_vote_holds(void)
+{
+	uint32_t	fewest = 1;
+
+	(void) step_with(1, &fewest);
+	CHECK(!qdb_learner_wait_step(&state, false, false));
+	CHECK(qdb_learner_wait_step(&state, false, true));
+	CHECK(qdb_learner_wait_step(&state, true, false));
+	(void) step_with(2, &fewest);
+	state.change_open = true;
+	CHECK(qdb_learner_wait_step(&state, true, false));
+	state.change_open = false;
+	CHECK(!qdb_learner_wait_step(&state, true, true));
+	state.members[1].witness = true;
+	CHECK(qdb_learner_wait_step(&state, true, false));
+	state.members[2].role = QDB_ROLE_REPLICA;
+	CHECK(!qdb_learner_wait_step(&state, true, false));
+	state.members[1].witness = false;
+}
+
 static const Test tests[] = {
+	TEST(a_learner_is_awaited_from_its_catching_up_until_its_vote_holds),
 	TEST(an_adoption_waits_until_a_second_node_votes),
 	TEST(a_dissolution_waits_once_one_voter_is_left),
 	TEST(asynchronous_durability_ends_the_wait),

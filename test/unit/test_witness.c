@@ -106,7 +106,67 @@ witness_serves_wal_from_its_oldest_segment(void)
 	CHECK(!qdb_is_before_kept_wal(100, 0, 1024));
 }
 
+static void
+replay_counts_only_where_there_are_tables(void)
+{
+	const QdbAck acks[] = {{1, 900}, {2, 100}, {3, 900}};
+
+	make_cluster_with_witness();
+	CHECK(qdb_quorum_lsn(&s, acks, 3) == 900 && qdb_applied_lsn(&s, acks, 3) == 100);
+	make_cluster(3);
+	CHECK(qdb_applied_lsn(&s, acks, 3) == 900);
+}
+
+static void
+witness_keeps_what_a_voter_lacks(void)
+{
+	QdbAck		voters[] = {{1, 9000}, {2, 8000}};
+
+	make_cluster_with_witness();
+	CHECK(qdb_witness_keeps_from(&s, voters, 2, 7000, 100) == 7000);
+	CHECK(qdb_witness_keeps_from(&s, voters, 2, 8500, 100) == 7900);
+	voters[1].lsn = 0;
+	CHECK(qdb_witness_keeps_from(&s, voters, 2, 8500, 100) == 0);
+	s.settings.async = true;
+	CHECK(qdb_witness_keeps_from(&s, voters, 2, 8500, 100) == 8500);
+}
+
+static void
+witness_releases_commits_within_half_of_its_limit(void)
+{
+	const QdbAck acks[] = {{1, 9000}, {3, 9000}, {2, 8800}};
+	QdbAck		voter = {2, 5000};
+
+	make_cluster_with_witness();
+	CHECK(qdb_witness_limit(&voter, 1, 4000, 2000, 100).lsn == 6000);
+	CHECK(qdb_witness_limit(&voter, 1, 5100, 2000, 100).lsn == 5000);
+	CHECK(qdb_witness_limit(&voter, 0, 4000, 2000, 100).lsn == UINT64_MAX);
+	voter.lsn = 0;
+	CHECK(qdb_witness_limit(&voter, 1, 4000, 2000, 100).lsn == 5000);
+	CHECK(qdb_quorum_within_limit(&s, acks, 2, 6000) == 6000);
+	CHECK(qdb_quorum_within_limit(&s, acks, 3, 6000) == 8800);
+}
+
+static void
+wal_beyond_a_switch_point_is_not_counted_on(void)
+{
+	QdbGrant	grant = {.epoch = 4,.fork = 100};
+	QdbStoredWal stored = {0};
+
+	qdb_note_stored(&stored, &grant, true, 900);
+	qdb_note_stored(&stored, &grant, false, 0);
+	qdb_note_stored(&stored, NULL, false, 0);
+	CHECK(stored.end == 900);
+	grant = (QdbGrant) {.epoch = 5,.fork = 800};
+	qdb_note_stored(&stored, &grant, false, 950);
+	CHECK(stored.end == 800);
+}
+
 static const Test tests[] = {
+	TEST(replay_counts_only_where_there_are_tables),
+	TEST(witness_keeps_what_a_voter_lacks),
+	TEST(witness_releases_commits_within_half_of_its_limit),
+	TEST(wal_beyond_a_switch_point_is_not_counted_on),
 	TEST(witness_serves_wal_from_its_oldest_segment),
 	TEST(old_members_cannot_have_a_witness),
 	TEST(witness_votes_but_is_never_primary),

@@ -44,6 +44,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
 #include "cluster/peers/peers.h"
+#include "cluster/replicas/replicas.h"
 #include "core/router/carry.h"
 #include "core/upgrade/upgrade.h"
 
@@ -757,7 +758,7 @@ qdb_shut_down(void)
 	grant = qdb_current_grant(qdb_co.state);
 	held = grant != NULL && qdb_grant_is_ours(grant) && qdb_shared->seat.epoch == grant->epoch;
 	/* Who is its own majority may write what it likes, unless commits wait for a standby. */
-	held = held && (!is_only_voter() || qdb_shared->standby_wait.active) && !may_end_cleanly();
+	held = held && (!is_only_voter() || qdb_shared->standby_wait.active || qdb_awaits_learner()) && !may_end_cleanly();
 	if (held)
 		held = !step_down();
 	else if (is_only_voter())

@@ -22,6 +22,7 @@
 
 #include "base/router_shmem.h"
 #include "cluster/election/symptoms.h"
+#include "cluster/replicas/replicas.h"
 
 #define CAUGHT_UP_BYTES		(16 * 1024 * 1024)
 #define NO_STREAM_US		INT64CONST(5000000)
@@ -139,11 +140,15 @@ qdb_service_tick(const char *sickness)
 	QdbSharedService service = qdb_shared->service;
 	const QdbPeer *primary = reachable_primary();
 	bool		is_primary = !RecoveryInProgress() && qdb_is_followed();
+	const char *why = qdb_why_commits_lack_copy();
 
+	/* Another primary would lack a second copy too, so that is no symptom. */
 	stall = why_commits_stall();
-	if (stall != NULL && service.failure[0] == '\0')
-		ereport(LOG, (errmsg("[cluster] %s", stall)));
-	strlcpy(service.failure, sickness[0] == '\0' && stall != NULL ? stall : sickness, sizeof(service.failure));
+	if (stall != NULL)
+		why = stall;
+	if (why != NULL && service.failure[0] == '\0')
+		ereport(LOG, (errmsg("[cluster] %s", why)));
+	strlcpy(service.failure, sickness[0] == '\0' && why != NULL ? why : sickness, sizeof(service.failure));
 	service.caught_up = !has_lost_stream(primary) && (service.caught_up || is_primary || has_caught_up(primary));
 	if (is_primary || primary != NULL)
 		service.primary_seen_us = is_primary ? qdb_co.now_us : primary->heard_us;

@@ -169,6 +169,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->chosen_upstream = qdb_chosen_upstream();
 	beat->router_port = (uint16) qdb_router_port;
 	beat->redo = qdb_own_redo();
+	beat->retention_mb = qdb_is_witness() ? qdb_wal_retention_limit_mb : 0;
 	beat->promised = qdb_shared->promise.epoch;
 	beat->gate_epoch = qdb_shared->seat.open_epoch;
 	beat->primary_age_us = heard == 0 ? QDB_BEAT_NEVER : (uint64) Max(qdb_co.now_us - heard, 0);
@@ -348,6 +349,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->pace = beat->pace;
 	peer->drain = beat->drain;
 	peer->kept_from = beat->kept_from;
+	peer->retention_mb = beat->retention_mb;
 	peer->redo = beat->redo;
 	peer->promised = beat->promised;
 	peer->gate_epoch = beat->gate_epoch;

@@ -14,6 +14,7 @@
 #define QDB_CLUSTER_PEERS_MESH_H
 
 #include "base/base.h"
+#include "core/election/witness.h"
 #include "core/wire/join.h"
 #include "core/wal/lag.h"
 #include "core/election/sql_port.h"
@@ -79,6 +80,7 @@ typedef struct QdbPeer
 	QdbDrainProgress drain;
 	XLogRecPtr	redo;			/* of its last checkpoint; 0 unknown */
 	XLogRecPtr	kept_from;		/* it keeps WAL from here on; 0 unknown */
+	uint32		retention_mb;	/* of a witness; 0 unknown */
 	bool		able;
 	bool		wal_damaged;
 	bool		lost_floor;
@@ -112,6 +114,9 @@ typedef struct QdbPeer
 	/* flush_lag.c */
 	QdbLagTracker flush_lag;
 	QdbStandstill standstill;
+
+	/* copies.c */
+	QdbStoredWal stored;
 
 	/* retention.c */
 	XLogRecPtr	needs;			/* WAL from here on; 0 unknown */

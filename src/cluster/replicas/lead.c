@@ -58,6 +58,7 @@ qdb_current_lead(void)
 		return &none;
 	if (pg_atomic_read_u64(&qdb_shared->quorum.epoch) == qdb_shared->seat.epoch)
 		view.quorum = pg_atomic_read_u64(&qdb_shared->quorum.lsn);
+	view.released = pg_atomic_read_u64(&qdb_shared->quorum.released);
 	SpinLockAcquire(&qdb_shared->mutex);
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{

@@ -29,6 +29,19 @@ extern int64 qdb_measure_own_lag(void);
 extern bool qdb_watch_peer_progress(QdbPeer *peer); /* true if it is stuck */
 extern bool qdb_watch_own_progress(void);
 
+/* ---- copies.c ---- */
+extern void qdb_copies_turn(void);
+extern bool qdb_peer_follows(const QdbPeer *peer, const QdbGrant *grant);
+
+/* Do commits of this primary wait for a learner? */
+extern bool qdb_awaits_learner(void);
+
+/* Why commits cannot complete although they have a quorum, and the ways out; NULL if they can. */
+extern const char *qdb_why_commits_lack_copy(void);
+
+/* On a witness: moves the position from which it keeps WAL back to what the voters lack. */
+extern XLogRecPtr qdb_keep_for_voters(XLogRecPtr from);
+
 /* ---- lead.c ---- */
 extern const QdbLead *qdb_current_lead(void);
 

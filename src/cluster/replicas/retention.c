@@ -12,7 +12,8 @@
  *
  * A member that this boot has not heard yet may need anything: the slot stays where it
  * is.  Past quantadb.wal_retention_limit it moves on all the same, and the journal says whom
- * that costs a clone.  Only the voters on which the primary depends are exempt (lead.c).
+ * that costs a clone.  Only the voters on which the primary depends are exempt (lead.c), and on a
+ * witness those that would need its WAL in a failover (I39).
  *
  *-------------------------------------------------------------------------
  */
@@ -48,19 +49,6 @@ qdb_own_redo(void)
 	if (qdb_try_read_control(&control))
 		redo = control.checkPointCopy.redo;
 	return redo;
-}
-
-/*
- * A follower with an upstream has no space for WAL.  It needs no rewind, and if we kept WAL for one, two such
- * members could keep each other's disks full.
- */
-static bool
-follows_epoch(const QdbPeer *peer, const QdbGrant *grant)
-{
-	return grant != NULL && qdb_peer_connected(peer) && peer->promised == grant->epoch &&
-		(strcmp(peer->state, qdb_node_state_text(QDB_NODE_REPLICA)) == 0 ||
-		 strcmp(peer->state, qdb_node_state_text(QDB_NODE_PRIMARY)) == 0 ||
-		 (strcmp(peer->state, qdb_node_state_text(QDB_NODE_FOLLOWER)) == 0 && peer->upstream != 0));
 }
 
 /* Once for each time that a member falls behind so far; the holder tells. */
@@ -196,9 +184,9 @@ qdb_retention_turn(void)
 		needs[n] = self ? qdb_own_redo() : state->members[n].router ? qdb_co.wal_end : InvalidXLogRecPtr;
 		if (peer == NULL)
 			continue;
-		needs[n] = peer->needs = qdb_retain_needs(peer->needs, peer->redo, follows_epoch(peer, grant),
+		needs[n] = peer->needs = qdb_retain_needs(peer->needs, peer->redo, qdb_peer_follows(peer, grant),
 												  grant != NULL ? grant->fork : 0);
-		if (follows_epoch(peer, grant))
+		if (qdb_peer_follows(peer, grant))
 			peer->released = false;
 	}
 
@@ -218,6 +206,8 @@ qdb_retention_turn(void)
 	note_archive_gap();
 	needs[n] = archive_needs();
 	from = qdb_retain_from(needs, n + 1, qdb_co.wal_end, limit_bytes(), qdb_current_lead()->needed);
+	if (qdb_is_witness() && qdb_self_member()->role == QDB_ROLE_VOTER)
+		from = qdb_keep_for_voters(from);
 	if (XLogArchivingActive())
 		remember_backlog(needs[n], from);
 	for (int i = 0; i < n; i++)
@@ -226,9 +216,9 @@ qdb_retention_turn(void)
 		 * Who streams lacks nothing, however long ago its last checkpoint
 		 * was.
 		 */
-		if (peers[i] != NULL && !follows_epoch(peers[i], grant))
+		if (peers[i] != NULL && !qdb_peer_follows(peers[i], grant))
 			note_released(peers[i], qdb_member_by_id(state, peers[i]->member), grant, from);
-		if (peers[i] != NULL && follows_epoch(peers[i], grant) && qdb_may_write())
+		if (peers[i] != NULL && qdb_peer_follows(peers[i], grant) && qdb_may_write())
 			relieve_witness(peers[i], &state->members[i]);
 		if (peers[i] != NULL && qdb_is_witness() && peers[i]->member != grant->holder)
 			note_beyond_help(peers[i], &state->members[i], from);

@@ -23,6 +23,7 @@ typedef struct QdbRehearsalNode
 	const QdbSlotsLost *slots_lost; /* as it says itself */
 	bool		streaming;
 	QdbPace		pace;
+	bool		awaited;		/* it has no vote, but every commit waits for it */
 } QdbRehearsalNode;
 
 /* A node's view of the cluster. */

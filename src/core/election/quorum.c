@@ -97,14 +97,31 @@ value_of(const QdbAck *values, size_t n, uint64_t member)
 	return value;
 }
 
-/* The greatest value that a majority of one number's voters has reached. */
+static size_t
+drop_witnesses(const QdbState *state, uint64_t *ids, size_t n)
+{
+	size_t		kept = 0;
+
+	for (size_t i = 0; i < n; i++)
+	{
+		const QdbMember *member = qdb_member_by_id(state, ids[i]);
+
+		if (!(member != NULL ? member : &state->removed)->witness)
+			ids[kept++] = ids[i];
+	}
+	return kept;
+}
+
+/* The greatest value that a majority of one number's voters has reached, or of those that have tables. */
 static uint64_t
-majority_value(const QdbState *state, bool previous, const QdbAck *values, size_t n)
+majority_value(const QdbState *state, bool previous, bool with_tables, const QdbAck *values, size_t n)
 {
 	uint64_t	voters[MAX_VOTERS];
 	uint64_t	sorted[MAX_VOTERS]; /* descending */
 	size_t		nvoters = list_voters(state, previous, voters);
 
+	if (with_tables)
+		nvoters = drop_witnesses(state, voters, nvoters);
 	if (nvoters == 0)
 		return 0;
 	for (size_t i = 0; i < nvoters; i++)
@@ -119,19 +136,31 @@ majority_value(const QdbState *state, bool previous, const QdbAck *values, size_
 	return sorted[nvoters / 2];
 }
 
-uint64_t
-qdb_quorum_lsn(const QdbState *state, const QdbAck *acks, size_t n)
+static uint64_t
+quorum_value(const QdbState *state, bool with_tables, const QdbAck *acks, size_t n)
 {
-	uint64_t	lsn = majority_value(state, false, acks, n);	/* I5 */
+	uint64_t	lsn = majority_value(state, false, with_tables, acks, n);	/* I5 */
 
 	if (QDB_KEEPS(QDB_RULE_BOTH_NUMBERS, state->change_open))
 	{
-		uint64_t	previous = majority_value(state, true, acks, n);
+		uint64_t	previous = majority_value(state, true, with_tables, acks, n);
 
 		if (previous < lsn)
 			lsn = previous;
 	}
 	return lsn;
+}
+
+uint64_t
+qdb_quorum_lsn(const QdbState *state, const QdbAck *acks, size_t n)
+{
+	return quorum_value(state, false, acks, n);
+}
+
+uint64_t
+qdb_applied_lsn(const QdbState *state, const QdbAck *acks, size_t n)
+{
+	return quorum_value(state, true, acks, n);
 }
 
 uint64_t

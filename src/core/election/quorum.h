@@ -30,6 +30,9 @@ typedef struct QdbAck
  */
 extern uint64_t qdb_quorum_lsn(const QdbState *state, const QdbAck *acks, size_t n);
 
+/* The same for replay, among the voters that have tables.  A witness shows no commit to anybody. */
+extern uint64_t qdb_applied_lsn(const QdbState *state, const QdbAck *acks, size_t n);
+
 /*
  * What may count of a quorum's position: the primary counts no byte that its own disk does not
  * have, though WAL leaves before that (I4).

@@ -109,6 +109,7 @@ qdb_rehearse(const QdbState *state, const QdbRehearsalNode *nodes, size_t n,
 	const QdbRehearsalNode *node = qdb_node_in(&view, target);
 	const QdbRehearsalNode *holder = qdb_node_in(&view, primary);
 	const QdbRehearsalNode *chosen = choose(&view);
+	bool		lossless;
 
 	*r = (QdbRehearsal)
 	{
@@ -125,8 +126,9 @@ qdb_rehearse(const QdbState *state, const QdbRehearsalNode *nodes, size_t n,
 	if (node->slots_lost != NULL)
 		r->slots_lost = *node->slots_lost;
 	r->replay_lag_us = target == primary ? 0 : node->lag_us;
-	/* Under quorum whoever may win has all that was acknowledged (I7). */
-	r->loss_bytes = qdb_is_async(state) ? r->bytes_behind : 0;
+	/* Under quorum, a voter gets all that was acknowledged before it wins (I7). */
+	lossless = node->awaited || qdb_member_by_id(state, target)->role == QDB_ROLE_VOTER;
+	r->loss_bytes = lossless && !qdb_is_async(state) ? 0 : r->bytes_behind;
 	if (grant != NULL && target != primary)
 		estimate_waits(&view, node, holder, r);
 	explain(&view, node, chosen, r);

@@ -8,7 +8,7 @@
 #ifndef QDB_CORE_ELECTION_WITNESS_H
 #define QDB_CORE_ELECTION_WITNESS_H
 
-#include "core/state/state.h"
+#include "core/election/quorum.h"
 
 /* A member's state, from its last heartbeat. */
 typedef struct QdbFollower
@@ -31,5 +31,32 @@ extern uint64_t qdb_find_member_behind(const QdbState *state, const QdbFollower 
  * A position of 0 is unknown, and the answer is false then.
  */
 extern bool qdb_is_before_kept_wal(uint64_t wal_end, uint64_t kept_from, uint32_t segment_size);
+
+extern bool qdb_has_voting_witness(const QdbState *state);
+
+/* How much of the primary's WAL a member is known to have.  All zeros: unknown. */
+typedef struct QdbStoredWal
+{
+	uint64_t	epoch;			/* that it last followed */
+	uint64_t	end;
+} QdbStoredWal;
+
+/* grant is the current one.  It is NULL during an election, and then no member follows. */
+extern void qdb_note_stored(QdbStoredWal *stored, const QdbGrant *grant, bool follows, uint64_t wal_end);
+
+/*
+ * In the next two, voters are the other voters that have tables, with the ends of their QdbStoredWal.
+ *
+ * Returns where a witness keeps WAL from, if its retention limit alone would make that "from".
+ */
+extern uint64_t qdb_witness_keeps_from(const QdbState *state, const QdbAck *voters, size_t n, uint64_t from,
+									   uint32_t segment_size);
+
+/* Returns the position up to which a witness can release commits, and the voter that is the reason. */
+extern QdbAck qdb_witness_limit(const QdbAck *voters, size_t n, uint64_t kept_from, uint64_t retention,
+								uint32_t segment_size);
+
+/* The quorum LSN if no witness had acknowledged more than limit. */
+extern uint64_t qdb_quorum_within_limit(const QdbState *state, const QdbAck *acks, size_t n, uint64_t limit);
 
 #endif							/* QDB_CORE_ELECTION_WITNESS_H */

@@ -7,6 +7,7 @@
  * lets the standbys, which have the same limit, serve each other after a failover.  Writers wait for:
  *
  * - the quorum, for as long as it takes, unless durability is async.  Their commits would wait for it anyway.
+ * - a learner or a voter that commits wait for although the quorum has them (I38, I39).
  * - a majority of advancing voters, and the best of those that has tables, which a witness can leave behind.
  *
  * Nobody waits for any other voter, because a writer that waits keeps its locks.  But if it advances, it is not absent,
@@ -141,6 +142,16 @@ depend_on_quorum(QdbLead *lead, const QdbLeadView *view)
 			  view->quorum != 0 ? view->quorum + window_of(view) : QDB_NO_BOUND);
 }
 
+/* Beside a witness, the voter that holds commits back is a window behind them. */
+static void
+depend_on_release(QdbLead *lead, const QdbLeadView *view)
+{
+	uint64_t	window = window_of(view);
+
+	if (view->released != 0 && view->released < view->quorum)
+		depend_on(lead, view->released - least(view->released, window), view->released + window);
+}
+
 static void
 depend_on_advancing(QdbLead *lead, const QdbLeadView *view, const Positions *advancing)
 {
@@ -185,6 +196,9 @@ qdb_bound_lead(QdbLead *lead, const QdbLeadView *view)
 	if (view->state->settings.async)
 		lead->majority = 0;
 	else
+	{
 		depend_on_quorum(lead, view);
+		depend_on_release(lead, view);
+	}
 	lead->watched = lead->allowed == QDB_NO_BOUND ? QDB_NO_BOUND : lead->allowed - window_of(view) / 2;
 }

@@ -28,6 +28,7 @@ typedef struct QdbLeadView
 	uint64_t	self;
 	uint64_t	end;			/* the insert position */
 	uint64_t	quorum;			/* 0 at the start of an epoch */
+	uint64_t	released;		/* commits are acknowledged up to here; 0 if none was */
 	uint64_t	limit;			/* quantadb.wal_retention_limit, in bytes */
 	uint64_t	slot_limit;		/* PostgreSQL's limit for all slots, in bytes; 0 if none */
 	uint64_t	volume_bytes;	/* of the WAL's file system; 0 if unknown */

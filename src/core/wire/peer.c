@@ -96,11 +96,13 @@ walk_condition(QdbWalker *w, QdbHeartbeat *beat)
 	qdb_walk_bool(w, &beat->pace.measured);
 	qdb_walk_bool(w, &beat->pace.held);
 	qdb_walk_u8(w, &beat->fitness);
-	if (w->writing ? beat->drain.drained : w->reader.pos < w->reader.size)
+	if (w->writing ? beat->drain.drained || beat->retention_mb != 0 : w->reader.pos < w->reader.size)
 	{
 		qdb_walk_bool(w, &beat->drain.drained);
 		qdb_walk_text(w, beat->drain.remaining, sizeof(beat->drain.remaining));
 	}
+	if (w->writing ? beat->retention_mb != 0 : w->reader.size - w->reader.pos >= sizeof(uint32_t))
+		qdb_walk_u32(w, &beat->retention_mb);
 }
 
 static void
@@ -136,7 +138,7 @@ walk_heartbeat(QdbWalker *w, void *fields)
 		const uint8_t *unknown = NULL;
 		uint32_t	length = 0;
 		bool		has_condition = beat->unix_us != 0 || beat->pace.replayed != 0 || beat->fitness != 0 ||
-			beat->drain.drained;
+			beat->drain.drained || beat->retention_mb != 0;
 		bool		has_commit = beat->known_commit.timeline != 0 || has_condition;
 		bool		has_port = beat->router_port != 0 || has_commit;
 		bool		has_upstream = beat->chosen_upstream != 0 || has_port;

@@ -120,6 +120,9 @@ typedef struct QdbHeartbeat
 	QdbPace		pace;			/* of a standby */
 	uint8_t		fitness;		/* QDB_FITNESS_... */
 	QdbDrainProgress drain;
+
+	/* 0.5.0 sends none of these. */
+	uint32_t	retention_mb;	/* a witness's quantadb.wal_retention_limit; 0: unknown */
 } QdbHeartbeat;
 
 /* READ_REQUEST has no answer in it: ok and lsn are READ_ANSWER's. */

@@ -29,9 +29,10 @@ like($c->sql(1, "SELECT r::text FROM quantadb_rehearse('n$w') r"), qr/is a witne
 like(($c->http($w, '/metrics'))[1], qr/^quantadb_epoch [1-9]/m, 'the witness has metrics');
 like(($c->http($w, '/', '-H', 'Accept: text/html'))[1], qr/<title>/, 'and the dashboard');
 
-# ---- a connected data node falls behind the WAL that the witness retains ----
+# ---- a connected data node falls behind the WAL that the witness retains, which only async durability allows ----
 my $why_not = q{SELECT why_not FROM quantadb_nodes WHERE name = 'n2'};
 my $first = $c->wal_folder($w) . '/' . $c->sql(1, 'SELECT pg_walfile_name(pg_current_wal_flush_lsn())');
+$c->sql(1, q{SELECT quantadb_set('durability', 'async')});
 $c->signal_children('STOP', 2, 'walreceiver');
 sub next_segment { insert(1); $c->sql(1, 'SELECT pg_switch_wal(); CHECKPOINT'); return }
 next_segment() for 1 .. 16;
@@ -40,7 +41,6 @@ is($c->sql(1, 'SELECT can_lose FROM quantadb_status()'), 0, 'no loss is survived
 $c->sql_becomes(1, q{SELECT count(*) FROM quantadb_journal WHERE node = 'n2' AND reason LIKE '%witness n3 no longer keeps%'}, '1', 'the journal says it once');
 $c->kill_all(2);
 $c->sql_becomes(1, $why_not, qr/^is not connected, and lacks WAL/, 'why_not goes on saying it');
-is(count(1), $rows, 'a strict read on the lease of the witness');
 for (1 .. 12)
 {
 	next_segment();
@@ -48,6 +48,10 @@ for (1 .. 12)
 }
 ok(!-e $first, 'the witness has removed what n2 lacks');
 ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'its files are within the limit');
+$c->sql(1, q{SELECT quantadb_set('durability', 'quorum')});
+$c->sql_becomes(1, q{SELECT count(*) FROM quantadb_problems WHERE cause ~ 'n2 is too far behind'}, 1,
+	'quorum commits wait');
+is(count(1), $rows, 'a strict read on the lease of the witness');
 
 $c->kill_all(1);
 $c->start(2);

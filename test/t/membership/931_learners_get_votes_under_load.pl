@@ -17,7 +17,7 @@ my $token = $c->sql(1, q{SELECT quantadb_join_token('voter')});
 $c->sql(1, 'INSERT INTO t VALUES (0)');
 $c->wait_replayed(2, 1);
 my $receiver = $c->stop_idle_process(2, 'walreceiver');
-$c->sql(1, 'INSERT INTO t VALUES (0)');
+$c->sql(1, 'SET synchronous_commit = local; INSERT INTO t VALUES (0)');
 sleep 2;    # n2 is suspect then, but not yet reported as stuck.
 
 my $roles = q{SELECT string_agg(role, ' ' ORDER BY name) FROM quantadb_nodes};

@@ -36,7 +36,7 @@ $c->wait_for(sub {
 	return 1 if failures();
 	return 0 if $c->sql(1, q{SELECT lag_bytes FROM quantadb_nodes WHERE name = 'n2'}) ne '0';
 	$c->sql(1, 'SELECT pg_switch_wal()');
-	$c->sql(1, q{SELECT pg_logical_emit_message(true, 'x', 'x')});
+	$c->sql(1, q{SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'x', 'x')});
 	sleep 1;
 	return 0;
 }, 60, 'n2 has no space for WAL');

@@ -2,6 +2,8 @@
 # without an operator, whether the primary stays or is replaced, and also if that voter is a witness.
 use strict;
 use warnings;
+use QuantaAsyncSession;
+use QuantaSession qw(query);
 use QuantaWitness;
 use Test::More;
 
@@ -57,22 +59,35 @@ sub resumes
 	$c->teardown;
 }
 
-# The other data node is beyond the retention limit, so the witness does not keep all that it lacks.
-# Writes go on, the journal warns, and that node is not elected without the commits.
+# The other data node is down.  The witness keeps all WAL that it lacks, and commits stop before the retention limit
+# (I39).  Only with asynchronous durability do they go on, and then the journal warns.
 {
 	my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1, conf => $conf);
+	my $switch = q{SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()};
 	my $journal = sub { return join "\n", map {"$_->{event} $_->{node}"} @{ $c->journal($_[0]) } };
 	$c->sql(1, 'CREATE TABLE t (v text)');
 	$c->kill_all(2);
-	$c->outrun(1, 2);
-	$c->sql(1, "INSERT INTO t VALUES ('beyond the limit')");
-	$c->becomes(sub { $journal->(1) }, qr/^wal_released n2$/m, 'the journal says that n2 cannot take over');
+	$c->sql(1, "INSERT INTO t VALUES ('within the limit')");
+	$c->sql(1, $switch) for 1 .. 6;
+	my $session = QuantaAsyncSession->new(@{ $c->node(1) }{qw(host sql)});
+	$session->put(query("INSERT INTO t VALUES ('beyond the limit')"));
+	$c->sql_becomes(1, q{SELECT cause FROM quantadb_problems WHERE name = 'commits_stalled'},
+		qr/node n2 is too far behind to catch up from a witness; start that node/, 'the problem says why commits wait');
+	$c->sql(1, 'CHECKPOINT');
+	is($c->sql(1, 'SELECT v FROM t'), 'within the limit', 'reads go on, and the commit waits');
 	$c->kill_all(1);
 	$c->start(2);
-	$c->becomes(sub { $journal->(3) }, qr/^no_candidate/m, 'n2 is not elected');
-	ok(!$c->write_ok(2), 'and accepts no write');
-	$c->start(1);
-	$c->wait_for(sub { $c->write_ok(1) }, 90, 'n1 is the primary again');
-	is($c->sql(1, 'SELECT v FROM t'), 'beyond the limit', 'the commit is there when n1 returns');
+	$c->wait_for(sub { $c->state(2) eq 'primary' }, 90, 'n2 takes over');
+	is($c->sql(2, "SELECT count(*) FROM t WHERE v = 'within the limit'"), 1, 'the witness has kept what n2 lacked');
+
+	$c->sql(2, q{SELECT quantadb_set('durability', 'async')});
+	$c->outrun(2, 1);
+	ok($c->write_ok(2), 'asynchronous commits go on beyond the limit');
+	$c->becomes(sub { $journal->(2) }, qr/^wal_released n1$/m, 'the journal says that n1 cannot take over');
+	$c->sql(2, q{SELECT quantadb_set('durability', 'quorum')});
+	$c->sql_becomes(2, q{SELECT count(*) FROM quantadb_problems WHERE cause ~ 'n1 is too far behind'}, 1,
+		'others do not');
+	$c->sql(2, q{SELECT quantadb_remove('n1')});
+	ok($c->write_ok(2), 'until that node is removed');
 }
 done_testing();

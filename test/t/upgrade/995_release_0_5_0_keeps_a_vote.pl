@@ -1,4 +1,5 @@
 # A member of release 0.5.0 cannot apply the withdrawal of a vote.  The Raft leader then says so once, and waits.
+# Commits do not wait for a learner of that release, so its upgrade does not stop them.
 use strict;
 use warnings;
 use QuantaAsyncSession;
@@ -14,12 +15,16 @@ $c->create_first;
 $c->init(1);
 $c->sql(1, 'CREATE TABLE t (x int)');
 $c->be_patient(1);
+$c->node(2)->{postgres} = $old;
 $c->join_copy(2);
+$c->sql_becomes(1, q{SELECT state, lag_bytes FROM quantadb_nodes WHERE name = 'n2'}, 'replica|0',
+	'a learner has caught up');
+$c->stop(2);
+ok($c->write_ok(1), 'commits go on while it restarts');
+$c->start(2);
+$c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 $c->make_voter(2);
 $c->sql(1, q{SELECT quantadb_set_role('n2', 'replica')});
-$c->stop(2);
-$c->node(2)->{postgres} = $old;
-$c->start(2);
 $c->sql(1, 'INSERT INTO t VALUES (0)');
 $c->wait_replayed(2, 1);
 $c->sql_becomes(1, q{SELECT state, lag_bytes FROM quantadb_nodes WHERE name = 'n2'}, 'replica|0', 'n2 has caught up');

@@ -2,7 +2,9 @@
 # without the loss of an acknowledged commit.
 use strict;
 use warnings;
+use QuantaAsyncSession;
 use QuantaCluster;
+use QuantaSession qw(query);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -37,6 +39,19 @@ is($code, 0, 'it is one already');
 # ---- only the witness has the newest commits, more than a segment of them ----
 $c->sql($a, 'CREATE TABLE k (x bigint PRIMARY KEY, y text)');
 $c->wait_replayed($b, $a);
+$c->sql($b, 'SELECT pg_wal_replay_pause()');
+$c->sql_becomes($b, 'SELECT pg_get_wal_replay_pause_state()', 'paused', 'the replica pauses');
+my $session = QuantaAsyncSession->new(@{ $c->node($a) }{qw(host sql)});
+my $waiting = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'};
+$session->put(query('SET synchronous_commit = remote_apply; CREATE TABLE applied ()'));
+$c->sql_becomes($a, $waiting, 1, 'a commit with remote_apply waits');
+$c->sql($a, 'CREATE TABLE later ()');
+$c->sql_becomes($a, "SELECT count(*) FROM pg_stat_replication WHERE replay_lsn = pg_current_wal_flush_lsn()", 1,
+	'the witness has passed it');
+is($c->sql($a, $waiting), 1, 'which does not count');
+$c->sql($b, 'SELECT pg_wal_replay_resume()');
+$session->answer;
+is($c->sql($b, 'SELECT count(*) FROM applied'), 0, 'it returns when the replica shows it');
 $c->stop($b, 'immediate');
 $c->sql($a, "INSERT INTO k SELECT i, repeat('x', 500) FROM generate_series(1, 20000) i; SELECT pg_switch_wal()");
 $c->sql($a, "INSERT INTO k VALUES ($_, '')") for 100001 .. 100020;

@@ -75,10 +75,13 @@ $other->teardown;
 unlike($c->log_of(1), qr/has reached its WAL retention limit/, 'below its limit a witness costs no checkpoint');
 
 # ---- a reload reaches the witness: the limit applies although no checkpoint is due ----
+$c->start(2);
 $c->sql($w, q{ALTER SYSTEM SET quantadb.wal_retention_limit = '64MB'; SELECT pg_reload_conf()});
 $c->sql(1, "CREATE TABLE t$_ (); SELECT pg_switch_wal()") for 1 .. 7;
 $c->sql(1, 'DROP TABLE t1');
-ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'of 128 MB that n2 lacks it keeps its limit');
+ok($c->wait_for(sub { $c->wal_mb($w) <= 64 }, 30, 'the limit holds'), 'of 128 MB it keeps its limit');
+$c->wait_replayed(2, 1);
+$c->stop(2);
 
 # ---- process crashes ----
 for my $title (qr/postgres\0-D.*quantadb_witness/, qr/^postgres: quantadb witness/)
