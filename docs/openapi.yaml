@@ -242,7 +242,7 @@ paths:
                   failover_wait_ms: {type: integer, nullable: true, description: Delay before promotion if the primary becomes unreachable}
                   switchover_wait_ms: {type: integer, nullable: true, description: Delay before promotion in a switchover}
                   last_outage_ms: {type: integer, nullable: true, description: How long writes were unavailable during the last failover or switchover}
-                  loss_bytes: {type: integer, nullable: true, description: Acknowledged WAL that would be lost; 0 with durability quorum}
+                  loss_bytes: {type: integer, nullable: true, description: Acknowledged WAL that would be lost; 0 if commits wait for the node or its quorum}
                   sessions_ended: {type: integer, nullable: true, description: Sessions that a switchover would end}
                   differences: {type: string, nullable: true, description: Settings that differ from the primary's}
                   slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty if there are none", example: cdc}
