@@ -15,12 +15,11 @@
 #define KNOWN_FILE		QDB_DIR "/known"
 #define STORE_US		INT64CONST(5000000)
 
-/* Removes the tokens, the links and the webhook configuration. */
+/* The hashes of the API tokens stay, because monitoring has to work on a member that restarts without a majority. */
 static void
 drop_secrets(QdbState *state)
 {
 	memset(state->tokens, 0, sizeof(state->tokens));
-	memset(state->api_tokens, 0, sizeof(state->api_tokens));
 	memset(&state->links, 0, sizeof(state->links));
 	memset(state->settings.webhooks, 0, sizeof(state->settings.webhooks));
 	memset(state->settings.webhook_secret, 0, sizeof(state->settings.webhook_secret));
