@@ -23,6 +23,7 @@
 #include "access/xlog.h"
 #include "base/datadir/former_identity.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/secret_files.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
 #include "failover/stage.h"
@@ -156,6 +157,8 @@ qdb_boot_prepare(void)
 
 	if (!IsPostmasterEnvironment || IsUnderPostmaster)
 		return false;
+
+	qdb_place_secret_files();
 
 	/* The control file was read before the libraries were loaded. */
 	if (qdb_apply_pending())

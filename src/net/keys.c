@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "common/file_perm.h"
+#include "storage/fd.h"
 
 #define STRANGER_NAME		"quantadb joiner"
 #define FOR_EVER			0	/* no end, as RFC 5280 (4.1.2.5) writes it */
@@ -342,13 +343,12 @@ qdb_key_from_pem(const char *pem, size_t length)
 
 /* ---- files ---- */
 
-bool
-qdb_make_keys_folder(void)
+static bool
+make_directory(const char *path)
 {
-	if ((mkdir(QDB_DIR, pg_dir_create_mode) == 0 || errno == EEXIST) &&
-		(mkdir(QDB_KEYS_DIR, pg_dir_create_mode) == 0 || errno == EEXIST))
+	if (mkdir(path, pg_dir_create_mode) == 0 || errno == EEXIST)
 		return true;
-	snprintf(error, sizeof(error), "could not create directory \"%s\": %s", QDB_KEYS_DIR, strerror(errno));
+	snprintf(error, sizeof(error), "could not create directory \"%s\": %s", path, strerror(errno));
 	return false;
 }
 
@@ -456,10 +456,23 @@ remove_copy(const char *path)
 	return false;
 }
 
+/* The copy goes first, or the key would be restored from it. */
+bool
+qdb_remove_ca_key(void)
+{
+	if (!remove_copy(QDB_CA_KEY))
+		return false;
+	if (unlink(QDB_CA_KEY) == 0 ? fsync_fname_ext(QDB_PRIVATE_KEYS_DIR, true, false, LOG) == 0 : errno == ENOENT)
+		return true;
+	snprintf(error, sizeof(error), "could not remove file \"%s\": %s", QDB_CA_KEY, strerror(errno));
+	return false;
+}
+
 static bool
 store(const char *path, const char *pem, int length)
 {
-	if (length <= 0 || !qdb_make_keys_folder())
+	if (length <= 0 || !make_directory(QDB_DIR) || !make_directory(QDB_PUBLIC_KEYS_DIR) ||
+		!make_directory(QDB_PRIVATE_KEYS_DIR))
 		return false;
 	/* An outdated copy must not return.  A node that gets a CA certificate may have given up the CA's key. */
 	if (!remove_copy(path) || (strcmp(path, QDB_CA_CERT) == 0 && !remove_copy(QDB_CA_KEY)))

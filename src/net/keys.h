@@ -3,9 +3,9 @@
  * keys.h
  *		Private keys and certificates of a member, and their files.
  *
- *	quantadb/keys/ca.crt	the cluster's authority, on every member
- *	quantadb/keys/ca.key	its key, on voters
- *	quantadb/keys/node.pem	this member's key and certificate, replaced as one
+ *	quantadb/keys/ca.crt				the cluster's authority, on every member
+ *	quantadb/pgsql_tmp_keys/ca.key		its key, on voters
+ *	quantadb/pgsql_tmp_keys/node.pem	this member's key and certificate, replaced as one
  *
  * All are PEM, and have the mode of the data directory's files.  Keys are PKCS #8, encrypted where
  * quantadb.key_passphrase_command is set.  A node certificate names cluster,
@@ -24,13 +24,13 @@
 #include <openssl/x509.h>
 
 #include "base/base.h"
+#include "base/datadir/secret_files.h"
 #include "core/wire/join.h"
 #include "core/wire/peer.h"
 
-#define QDB_KEYS_DIR		QDB_DIR "/keys"
-#define QDB_CA_CERT			QDB_KEYS_DIR "/ca.crt"
-#define QDB_CA_KEY			QDB_KEYS_DIR "/ca.key"
-#define QDB_NODE_PEM		QDB_KEYS_DIR "/node.pem"
+#define QDB_CA_CERT			QDB_PUBLIC_KEYS_DIR "/ca.crt"
+#define QDB_CA_KEY			QDB_PRIVATE_KEYS_DIR "/ca.key"
+#define QDB_NODE_PEM		QDB_PRIVATE_KEYS_DIR "/node.pem"
 
 /* ---- passphrase.c ---- */
 /* Postmaster, at start: asks the command for the passphrase; children inherit it. */
@@ -78,7 +78,9 @@ extern bool qdb_store_node(EVP_PKEY *key, X509 *cert);	/* QDB_NODE_PEM */
 /* key_copies.c: restores damaged files from their copies, and updates those. */
 #define QDB_KEY_COPY		".copy"
 extern void qdb_keys_scrub(void);
-extern bool qdb_make_keys_folder(void);
+
+/* Removes the CA's key and its copy, durably.  True also if there was none. */
+extern bool qdb_remove_ca_key(void);
 
 /* SHA-256 of these files together; false: one cannot be read. */
 extern bool qdb_hash_files(const char *const *paths, int n, uint8 *hash);

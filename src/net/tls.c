@@ -18,6 +18,8 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "base/datadir/file.h"
+
 typedef struct Contexts
 {
 	bool		loaded;
@@ -145,13 +147,24 @@ free_contexts(Contexts *c)
 	memset(c, 0, sizeof(*c));
 }
 
+/* A router outlives its postmaster, which may move the file when it exits (base/datadir/secret_files.c). */
+static const char *
+node_pem_path(void)
+{
+	static const char moved[] = QDB_PUBLIC_KEYS_DIR "/node.pem";
+
+	return qdb_file_presence(QDB_NODE_PEM) == QDB_ABSENT && qdb_file_presence(moved) == QDB_PRESENT ?
+		moved : QDB_NODE_PEM;
+}
+
 /* From the files as they are now.  False: reason says why there are none. */
 static bool
 make_contexts(Contexts *c)
 {
 	bool		company = qdb_company_certificates();
-	X509	   *cert = qdb_load_certificate(company ? qdb_tls_cert_file : QDB_NODE_PEM);
-	EVP_PKEY   *key = cert != NULL ? qdb_load_key(company ? qdb_tls_key_file : QDB_NODE_PEM) : NULL;
+	const char *own = node_pem_path();
+	X509	   *cert = qdb_load_certificate(company ? qdb_tls_cert_file : own);
+	EVP_PKEY   *key = cert != NULL ? qdb_load_key(company ? qdb_tls_key_file : own) : NULL;
 	X509	   *ca = key != NULL ? qdb_load_certificate(ca_path()) : NULL;
 
 	memset(c, 0, sizeof(*c));

@@ -11,7 +11,7 @@
 #include "cluster/membership/membership.h"
 #include "core/region/succession.h"
 
-#define QDB_FORMER_KEY		QDB_KEYS_DIR "/former.key"
+#define QDB_FORMER_KEY		QDB_PRIVATE_KEYS_DIR "/former.key"
 
 /* ---- survey.c ---- */
 extern void qdb_start_region_recovery(int slot, const QdbRequest *request);

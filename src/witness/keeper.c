@@ -236,7 +236,7 @@ remove_data(void)
 static void
 remove_guest(void)
 {
-	char	   *aside = psprintf("%s/stranger." INT64_FORMAT, QDB_GUEST_DIR, qdb_unix_us() / 1000000);
+	char	   *aside = psprintf("%s/pgsql_tmp_stranger." INT64_FORMAT, QDB_GUEST_DIR, qdb_unix_us() / 1000000);
 	bool		copy = qdb_file_exists(QDB_GUEST_DATA "/" QDB_DIR ".stranger.1");
 
 	if (lock_directory() && (copy ? rename(QDB_GUEST_DATA, aside) != 0 : !remove_data()))

@@ -361,11 +361,25 @@ sub pg_ctl
 	return $? == 0;
 }
 
+# The manual's step before an earlier release starts a member that has never run one.
+sub prepare_for_release
+{
+	my ($data) = @_;
+	for my $own ("$data/quantadb", "$data/quantadb_witness/pg_replslot/quantadb")
+	{
+		next if !-d "$own/pgsql_tmp_raft" || -e "$own/upgraded";
+		run_ok('sh', '-c', 'cd "$0" && rm -f raft && mv pgsql_tmp_raft raft && mv pgsql_tmp_keys/* keys', $own);
+	}
+	return;
+}
+
 sub start
 {
 	my ($self, $i) = @_;
 	my $node = $self->node($i);
 	my $postgres = $node->{postgres} || $self->{postgres};
+	prepare_for_release($node->{data})
+	  if $ENV{QUANTADB_RELEASES} && index($postgres // '', $ENV{QUANTADB_RELEASES}) == 0;
 	return if $self->pg_ctl($i, '-w', '-t', $self->{postgres} ? '900' : '180', '-l', $node->{log},
 		($postgres ? ('-p', $postgres) : ()), 'start');
 	my @log = split(/\n/, slurp($node->{log}));

@@ -26,10 +26,11 @@
 
 #include "base/datadir/file.h"
 #include "base/datadir/floor.h"
+#include "base/datadir/secret_files.h"
 #include "core/wal/mark.h"
 
 #define LOST_FILE		QDB_FLOOR_FILE ".lost"
-#define RAFT_MARK_FILE	QDB_DIR "/raft/raft.mark"
+#define RAFT_MARK_FILE	QDB_RAFT_DIR "/raft.mark"
 
 #define SLOT_DISTANCE	4096
 #define SYNC_US			(1000 * 1000)

@@ -35,6 +35,7 @@
 #include "base/datadir/former_identity.h"
 #include "base/datadir/identity_internal.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/secret_files.h"
 
 #define IDENTITY_PATH	QDB_DIR "/identity"
 #define PENDING_PATH	QDB_DIR "/joining"
@@ -284,28 +285,6 @@ qdb_has_foreign_label(void)
 	return strstr(buf, OUR_LABEL) == NULL;
 }
 
-/*
- * Keys of a member that this server is not.  Nobody needs them here, and who finds the copy could
- * stream with one, or with the authority's make up members.
- */
-static void
-remove_keys(const char *folder)
-{
-	static const char *const names[] = {"ca.key", "ca.key.copy", "node.pem", "node.pem.copy", "former.key"};
-
-	for (int i = 0; i < lengthof(names); i++)
-	{
-		char		path[MAXPGPATH];
-
-		snprintf(path, sizeof(path), "%s/keys/%s", folder, names[i]);
-		if (unlink(path) != 0 && errno != ENOENT)
-			ereport(WARNING,
-					(errcode_for_file_access(),
-					 errmsg("[cluster] could not remove file \"%s\": %m", path),
-					 errhint("The file contains a private key that this server must not use. Remove it manually.")));
-	}
-}
-
 static void
 set_aside(const char *what, const char *reason, const char *hint)
 {
@@ -317,7 +296,7 @@ set_aside(const char *what, const char *reason, const char *hint)
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not rename the directory of an obsolete cluster identity: %m"),
 				 errhint("Move \"%s\" out of the data directory.", QDB_DIR)));
-	remove_keys(path);
+	qdb_remove_private_keys(path);
 	ereport(LOG,
 			(errmsg("[cluster] %s: %s", what, reason),
 			 errdetail("Directory \"%s\" was renamed to \"%s\" and its private keys were removed. This server is not a cluster member.", QDB_DIR, path),

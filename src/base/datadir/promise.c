@@ -12,12 +12,13 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/datadir/identity_internal.h"
+#include "base/datadir/secret_files.h"
 
 #define REWINDS_PATH	QDB_DIR "/rewinds"
 #define PROMISE_PATH	QDB_DIR "/promise"
 
 /* There, every release removes it when the node joins. */
-#define PROMISE_COPY	QDB_DIR "/raft/promise.copy"
+#define PROMISE_COPY	QDB_RAFT_DIR "/promise.copy"
 
 /* Returns -1 if this copy of the promise is missing, damaged or unreadable. */
 static int64
@@ -50,7 +51,7 @@ write_promise_copy(uint64 epoch)
 	int			fd = read_promise(PROMISE_COPY) < 0 ? -1 : open(PROMISE_COPY, O_WRONLY | PG_BINARY);
 
 	n += snprintf(text + n, sizeof(text) - n, "crc=%08x\n", (unsigned int) qdb_crc32c(0, text, n));
-	return (fd >= 0 && qdb_write_and_close(fd, text, n)) || !qdb_name_exists(QDB_DIR "/raft") ||
+	return (fd >= 0 && qdb_write_and_close(fd, text, n)) || !qdb_name_exists(QDB_RAFT_DIR) ||
 		qdb_write_file(PROMISE_COPY, text, n);
 }
 

@@ -32,8 +32,8 @@
 #include "cluster/peers/peers.h"
 #include "core/region/succession.h"
 
-#define NEW_DIR			QDB_DIR "/raft.new"
-#define OLD_DIR			QDB_DIR "/raft.old"
+#define NEW_DIR			QDB_RAFT_DIR ".new"
+#define OLD_DIR			QDB_RAFT_DIR ".old"
 #define ANSWER_US		(200 * 1000)
 
 static int64 restart_us = 0;	/* recovered; this process starts again then */
