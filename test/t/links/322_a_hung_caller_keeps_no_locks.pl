@@ -25,6 +25,10 @@ $app->sql(1, "CREATE SUBSCRIPTION s CONNECTION 'host=localhost port=$port user=p
 # The subscription's workers commit asynchronously, so a failover could undo the end of the copy.
 $app->sql_becomes($_, 'SELECT srsubstate FROM pg_subscription_rel', 'r', "n$_ knows that the table is copied") for $app->all;
 
+my $other_port = add_link($app, 'other', $store);
+my $of_other_token = link_session($app, 1, $other_port);
+my $other_exists = 'SELECT count(*) FROM pg_stat_activity WHERE pid = '
+  . $of_other_token->sql('SELECT pg_backend_pid()');
 my ($writer, $idle, $of_replica) = map { link_session($app, $_, $port) } 1, 1, 3;
 my %pid = map { $_->[0] => $_->[1]->sql('SELECT pg_backend_pid()') } [ idle => $idle ], [ of_replica => $of_replica ];
 $writer->sql(q{BEGIN; UPDATE t SET v = 'lost'});
@@ -36,6 +40,9 @@ is((link_sql($app, $successor, $port, q{UPDATE t SET v = 'second' RETURNING v}))
 $app->sql_becomes($successor, 'SELECT v FROM t', 'second', 'and its subscription continues');
 $store->sql_becomes(1, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid{idle}", 0, 'an idle backend of the former primary has ended');
 is($store->sql(1, "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid{of_replica}"), 1, 'that of a replica has not');
+is($store->sql(1, $other_exists), 1, 'nor one that came with another token');
+link_session($app, $successor, $other_port);
+$store->sql_becomes(1, $other_exists, 0, 'until the new primary logs in with that token');
 
 # Only the server hangs, so the router of the link can tell its clients.
 is($writer->answer, 'FATAL:57P01 closed', 'the session with an open transaction has ended');

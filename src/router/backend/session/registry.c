@@ -43,7 +43,7 @@ typedef struct Entry
 	uint64		link;
 	uint64		member;			/* the member that runs its router */
 	uint64		token;			/* or the link token of that router */
-	uint64		caller;			/* hash of the ID of that router's cluster */
+	uint64		caller;			/* hash of that token and its cluster's ID */
 	uint64		caller_epoch;	/* 0 unless it runs on a primary */
 	bool		superseded;		/* that cluster has a newer primary */
 	bool		tls;			/* between client and router */
@@ -93,6 +93,8 @@ unregister_session(int code, Datum arg)
  * slots and connections until TCP gives up.  So the first session of a newer primary ends their backends.
  * If their router is alive, it moves those that have no open transaction.  Safety does not depend on
  * this; see caller_fence.c.
+ *
+ * Nothing proves the cluster that a caller names, so it can end only sessions that came with its own token.
  */
 static void
 end_superseded_sessions(void)
@@ -107,7 +109,7 @@ end_superseded_sessions(void)
 		pid_t		pid = entry->pid;
 
 		pg_read_barrier();
-		if (pid == 0 || entry->caller != own->caller || entry->caller_epoch == 0)
+		if (pid == 0 || entry->token != own->token || entry->caller != own->caller || entry->caller_epoch == 0)
 			continue;
 		if (entry->caller_epoch > own->caller_epoch)
 			return;
@@ -136,7 +138,8 @@ qdb_register_routed_session(void)
 	own->link = qdb_route_hello->link.id;
 	own->member = qdb_route_hello->member;
 	own->token = qdb_caller_token;
-	own->caller = hash_bytes_extended((const unsigned char *) caller->cluster_id, strlen(caller->cluster_id), 0);
+	own->caller = hash_bytes_extended((const unsigned char *) caller->cluster_id, strlen(caller->cluster_id),
+									  qdb_caller_token);
 	own->caller_epoch = caller->epoch;
 	own->superseded = false;
 	own->tls = qdb_route_hello->server_certificate.length > 0;
