@@ -77,6 +77,11 @@ qdb_keys_scrub(void)
 }
 
 void
+qdb_give_up_authority_key(void)
+{
+}
+
+void
 qdb_scrub_control_file(void)
 {
 }

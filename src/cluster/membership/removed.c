@@ -22,6 +22,7 @@
 
 #include "base/bootstrap.h"
 #include "cluster/membership/membership.h"
+#include "cluster/peers/peers.h"
 
 #define TRANSFER_US		(2 * 1000 * 1000)	/* for another one to lead Raft */
 #define RETRY_US		(1000 * 1000)
@@ -117,6 +118,7 @@ qdb_removal_turn(void)
 		return false;
 	qdb_end_wishes();
 	forget_cluster();
+	qdb_give_up_authority_key();
 	qdb_requests_begin();		/* nobody works on the others any more */
 	qdb_shared->removed = true;
 	learned = false;
@@ -131,6 +133,8 @@ qdb_removed_turn(void)
 
 	if (!loaded && superseded.successor[0] == '\0')
 		(void) qdb_superseded_load(&qdb_shared->identity, &superseded);
+	if (!loaded)
+		qdb_give_up_authority_key();
 	loaded = true;
 	if (superseded.successor[0] != '\0')
 		snprintf(qdb_co.why_not, sizeof(qdb_co.why_not), "the node's cluster was superseded by cluster %s", superseded.successor);

@@ -6,6 +6,7 @@
  *	init			makes the authority, signs for itself
  *	join			the token's hash names the authority; who takes the token in signs
  *	a new voter		asks the other members for the authority's key
+ *	a former voter	removes that key
  *	renewal			a voter signs for itself, a replica asks a voter; the key stays
  *	rotation		a new key is announced in Raft, signed, taken into use, and
  *					the old one is then struck off
@@ -24,12 +25,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/datadir/file.h"
 #include "cluster/peers/peers.h"
 #include "datatype/timestamp.h"
 
 #define LOOK_US				(1000 * 1000)
 #define ASK_US				(5 * 1000 * 1000)
 #define FIRST_KEY_ASK_US	(50 * 1000)
+#define TELLS_OF_KEY_LEVEL	3	/* a member's heartbeats say if it lacks the CA's key */
 
 static EVP_PKEY *new_key = NULL;	/* announced or about to be */
 static uint8 new_hash[QDB_KEY_HASH_SIZE];
@@ -405,6 +408,41 @@ ask_for_authority_key(void)
 	interval_us = Min(2 * interval_us, ASK_US);
 }
 
+void
+qdb_give_up_authority_key(void)
+{
+	bool		had_key = qdb_file_presence(QDB_CA_KEY) == QDB_PRESENT;
+
+	if (!qdb_remove_ca_key())
+		ereport(LOG, (errmsg("[cluster] could not remove the CA key: %s", qdb_keys_error())));
+	else if (had_key)
+		ereport(LOG, (errmsg("[cluster] removed the CA key, because this node is no longer a voter")));
+	note_authority_key();
+}
+
+/*
+ * A former voter keeps the key until every majority includes a voter that has it.  After a
+ * start, the state can name voters of the past until this node has applied its whole log.
+ */
+static bool
+voters_have_authority_key(void)
+{
+	uint64		holders[QDB_MAX_MEMBERS] = {0};
+	size_t		n = 0;
+
+	if (qdb_co.raft == NULL || qdb_raft_leader(qdb_co.raft) == 0 || !qdb_raft_is_settled(qdb_co.raft) ||
+		qdb_raft_abstains(qdb_co.raft))
+		return false;
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
+	{
+		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
+
+		if (qdb_peer_connected(peer) && peer->level >= TELLS_OF_KEY_LEVEL && !peer->lacks_ca_key)
+			holders[n++] = peer->member;
+	}
+	return qdb_is_majority(qdb_co.state, holders, n);
+}
+
 /* Parsing takes about a millisecond, so the result is kept until the file changes. */
 static bool
 load_own_certificate(X509 **cert, EVP_PKEY **key)
@@ -441,6 +479,8 @@ qdb_certificates_turn(void)
 		return;
 	next_look_us = qdb_co.now_us + LOOK_US;
 	note_authority_key();
+	if (self->role == QDB_ROLE_REPLICA && !qdb_co.lacks_ca_key && voters_have_authority_key())
+		qdb_give_up_authority_key();
 	if (!load_own_certificate(&cert, &key))
 		return;
 	(void) qdb_read_cert_name(cert, &name);

@@ -57,6 +57,7 @@ extern void qdb_receive_certificate_frame(QdbPeer *peer, const QdbFrame *frame);
 
 /* Does this node have the CA key?  Also true if none is needed. */
 extern bool qdb_can_sign(void);
+extern void qdb_give_up_authority_key(void);	/* logs a failure */
 
 /* Issue the certificate of an admitted member.  Returns the PEM length, or 0 on failure. */
 extern int	qdb_sign_joiner(const QdbMember *member, EVP_PKEY *public_key, char *pem, size_t size);
