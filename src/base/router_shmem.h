@@ -28,6 +28,7 @@ typedef struct QdbMemberRoute
 	bool		replica;		/* a streaming replica, neither witness nor drained */
 	uint16		router_port;	/* for forwarded cancel requests; 0 for this
 								 * node, or if it takes none */
+	bool		takes_tls;		/* on that port, from members */
 } QdbMemberRoute;
 
 typedef struct QdbRouterState

@@ -19,6 +19,7 @@
 #include "cluster/peers/peers.h"
 
 #define REFRESH_US		INT64CONST(1000000)
+#define CANCEL_TLS_LEVEL	7
 #define MIN_TIMEOUT_US	INT64CONST(1000000)
 
 static QdbRouterState published;
@@ -100,6 +101,7 @@ update_route(QdbMemberRoute *known, const QdbMember *member, bool resolve)
 		route.timed_out = qdb_co.now_us - peer->heard_us > timeout_us;
 		route.reachable = !route.timed_out && qdb_peer_connected(peer);
 		route.router_port = peer->router_port;
+		route.takes_tls = peer->level == 0 || peer->level >= CANCEL_TLS_LEVEL;
 		state = peer->state;
 	}
 	route.replica = route.reachable && !member->witness && member->drained_us == 0 && strcmp(state, "replica") == 0;

@@ -54,6 +54,12 @@
  */
 #define QDB_READY				'r'
 
+/*
+ * If the handshake has agreed on this protocol, the router sends only the ID of a link.  The server cancels the
+ * statement of that link's backend, and closes the connection.  Releases up to 0.5.0 agree on no protocol.
+ */
+#define QDB_CANCEL_ALPN			"\017quantadb-cancel"
+
 #define QDB_LINK_KEY_SIZE		16
 #define QDB_CREDENTIAL_SIZE		32
 #define QDB_NOTE_MAX_BYTES		(512 * 1024)

@@ -147,7 +147,7 @@ static bool
 has_hung_up(const QdbSession *session)
 {
 	if (session->stage == QDB_CLIENT_CANCELING)
-		return session->link.socket.read_closed;
+		return false;
 	if (session->client.write_closed)
 		return true;
 	return session->client.read_closed && !session->relay.half_closed && !qdb_withholds_eof(session) &&
@@ -177,7 +177,7 @@ advance_session(QdbSession *session)
 	qdb_note_demand(session, was_logging_in);
 	qdb_expire_carry(session);
 	seek_server(session);
-	if (session->stage == QDB_CLIENT_CANCELING && session->forwarded != NULL)
+	if (session->stage == QDB_CLIENT_CANCELING)
 		qdb_drive_forwarded_cancel(session);
 	qdb_socket_flush(server);
 	qdb_socket_flush(client);

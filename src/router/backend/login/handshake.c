@@ -51,7 +51,7 @@ static bool has_issuer_key;
 static int
 choose_version(SSL *ssl, const uint8 **out, uint8 *out_length, const uint8 *in, unsigned int in_length, void *arg)
 {
-	static const uint8 ours[] = QDB_ROUTE_ALPN;
+	static const uint8 ours[] = QDB_ROUTE_ALPN QDB_CANCEL_ALPN;
 
 	return SSL_select_next_proto((uint8 **) out, out_length, ours, sizeof(ours) - 1, in, in_length) == OPENSSL_NPN_NEGOTIATED ?
 		SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
@@ -294,6 +294,29 @@ become_ready(const Port *port)
 	qdb_stay_ready(port, label.expiry);
 }
 
+static bool
+is_cancel_request(const Port *port)
+{
+	const uint8 *protocol = NULL;
+	unsigned int length = 0;
+
+	if (port->ssl != NULL)
+		SSL_get0_alpn_selected(port->ssl, &protocol, &length);
+	return length == QDB_CANCEL_ALPN[0] && memcmp(protocol, &QDB_CANCEL_ALPN[1], length) == 0;
+}
+
+/* Only its own router knows the ID of a link. */
+static void
+serve_cancel_request(void)
+{
+	uint64		link;
+
+	pq_startmsgread();
+	if (pq_getbytes((char *) &link, sizeof(link)) == 0)
+		qdb_cancel_backend_of_link(pg_ntoh64(link));
+	proc_exit(0);
+}
+
 void
 qdb_shake_hands(Port *port)
 {
@@ -316,8 +339,10 @@ qdb_shake_hands(Port *port)
 		accept_token(port);
 	else
 		accept_certificate(port);
-	qdb_await_hello(port);
 	port->ssl_in_use = port->ssl != NULL;
+	if (is_cancel_request(port))
+		serve_cancel_request();
+	qdb_await_hello(port);
 	if ((router_certificate.cert != NULL || qdb_caller_token != 0) && qdb_next_message_is(QDB_FEED_REQUEST))
 		qdb_serve_feed(&router_certificate);
 	if (port->ssl != NULL && qdb_caller_token == 0 && qdb_next_message_is(QDB_READY))

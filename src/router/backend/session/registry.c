@@ -257,6 +257,21 @@ qdb_end_former_backend(uint64 link)
 		proc_exit(1);
 }
 
+/* The caller has no PGPROC.  The signal goes to the process group, as PostgreSQL's does. */
+void
+qdb_cancel_backend_of_link(uint64 link)
+{
+	for (int i = 0; i < MaxBackends; i++)
+	{
+		volatile Entry *entry = &sessions->entries[i];
+		pid_t		pid = entry->pid;
+
+		pg_read_barrier();
+		if (pid != 0 && entry->link == link && entry->token == qdb_caller_token)
+			(void) kill(-pid, SIGINT);
+	}
+}
+
 /* ---- the drain before a switchover ---- */
 
 static QdbDrainStage

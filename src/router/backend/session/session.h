@@ -93,6 +93,7 @@ extern void qdb_register_routed_session(void);
 extern bool qdb_session_is_superseded(void);
 extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);
+extern void qdb_cancel_backend_of_link(uint64 link);
 extern void qdb_become_busy(void);
 extern bool qdb_is_busy(void);
 extern bool qdb_is_repeatable(void);

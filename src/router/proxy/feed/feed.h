@@ -24,6 +24,7 @@ extern int64 qdb_epoch_seen_us;
 
 extern bool qdb_adopt_state(const QdbRouterState *fresh);	/* false if it is older */
 extern void qdb_add_feed_request(QdbBuffer *out, char type);
+extern bool qdb_leads_to_member(const QdbSocket *socket, uint64 id);	/* after a handshake with certificates */
 extern void qdb_follow_members(bool follow);
 extern void qdb_close_feeds(void);
 extern bool qdb_follow_event(QdbSocket *socket);	/* true if it has adopted a view */
@@ -82,7 +83,7 @@ extern const char qdb_token_refused[];
 
 extern void qdb_offer_link_token(QdbSocket *socket);
 
-/* Returns true when both ends are authenticated.  Sets *why if the handshake has failed. */
-extern bool qdb_continue_token_handshake(QdbSocket *socket, const char **why);
+/* Returns true when both ends are authenticated.  Sets *why if the handshake has failed.  alpn can be NULL. */
+extern bool qdb_continue_token_handshake(QdbSocket *socket, const char *alpn, const char **why);
 
 #endif							/* QDB_ROUTER_PROXY_FEED_FEED_H */

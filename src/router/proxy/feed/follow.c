@@ -215,13 +215,13 @@ start_handshake(FeedSource *source)
 	return true;
 }
 
-static bool
-is_member(const FeedSource *source)
+bool
+qdb_leads_to_member(const QdbSocket *socket, uint64 id)
 {
 	const QdbState *state = &qdb_router_state.state;
-	const QdbMember *member = qdb_member_by_id(state, source->member);
+	const QdbMember *member = qdb_member_by_id(state, id);
 	QdbPeerCert peer;
-	bool		trusted = qdb_tls_read_peer(source->socket.ssl, &peer) && member != NULL &&
+	bool		trusted = qdb_tls_read_peer(socket->ssl, &peer) && member != NULL &&
 	qdb_judge_certificate(state, &peer, state->cluster_id, member->id, member->incarnation, member->name) == NULL;
 
 	X509_free(peer.cert);
@@ -247,13 +247,14 @@ continue_handshake(FeedSource *source)
 {
 	const char *why = NULL;
 
-	if (qdb_cluster_link != NULL ? !qdb_continue_token_handshake(&source->socket, &why) : !qdb_socket_handshake(&source->socket))
+	if (qdb_cluster_link != NULL ? !qdb_continue_token_handshake(&source->socket, NULL, &why) :
+		!qdb_socket_handshake(&source->socket))
 	{
 		if (why != NULL)
 			source->failure = why;
 		return why == NULL;
 	}
-	if (qdb_cluster_link == NULL && !is_member(source))
+	if (qdb_cluster_link == NULL && !qdb_leads_to_member(&source->socket, source->member))
 		return false;
 	qdb_add_feed_request(&source->socket.out, QDB_FEED_REQUEST);
 	source->stage = QDB_LINK_LOGIN;

@@ -24,7 +24,7 @@ qdb_offer_link_token(QdbSocket *socket)
 }
 
 bool
-qdb_continue_token_handshake(QdbSocket *socket, const char **why)
+qdb_continue_token_handshake(QdbSocket *socket, const char *alpn, const char **why)
 {
 	*why = NULL;
 	if (socket->ssl == NULL)
@@ -41,7 +41,11 @@ qdb_continue_token_handshake(QdbSocket *socket, const char **why)
 		else if (!qdb_hash_secret(qdb_cluster_link->token_secret, key) || (ssl = qdb_tls_with_pass(key, false)) == NULL)
 			*why = "The router could not start a TLS session.";
 		else
+		{
+			if (alpn != NULL && SSL_set_alpn_protos(ssl, (const uint8 *) alpn, strlen(alpn)) != 0)
+				elog(ERROR, "out of memory");
 			qdb_socket_start_tls(socket, ssl);
+		}
 		qdb_buffer_clear(&socket->in);
 		if (*why != NULL)
 			return false;

@@ -183,7 +183,7 @@ qdb_continue_link_auth(QdbLink *link)
 	if (qdb_cluster_link != NULL)
 	{
 		link->version2 = true;
-		if (qdb_continue_token_handshake(socket, &why))
+		if (qdb_continue_token_handshake(socket, NULL, &why))
 			link->stage = QDB_LINK_EARLY;
 		return why;
 	}

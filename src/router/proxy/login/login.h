@@ -22,7 +22,9 @@ extern void qdb_process_startup(QdbSession *session);
 
 /* ---- cancel.c ---- */
 #define QDB_FORWARDED_CANCEL_CODE	PG_PROTOCOL(1234, 0x5143)
+#define QDB_MEMBER_TLS_CODE			PG_PROTOCOL(1234, 0x5154)	/* like SSLRequest */
 
+extern void qdb_pass_cancel_to_server(QdbSession *canceler, const QdbLink *link);
 extern void qdb_forward_cancel_to_members(QdbSession *canceler, QdbBytes key);
 extern void qdb_drive_forwarded_cancel(QdbSession *canceler);
 extern void qdb_close_forwarded_cancel(QdbForwardedCancel *forwarded);

@@ -13,6 +13,8 @@
 #include "postmaster/postmaster.h"
 #include "utils/builtins.h"
 
+#include "net/tls.h"
+
 #define TLS_HANDSHAKE_BYTE	0x16
 
 static bool
@@ -24,7 +26,10 @@ offers_tls(const QdbSession *session)
 static void
 start_tls(QdbSession *session)
 {
-	qdb_socket_start_tls(&session->client, qdb_accept_client_tls());
+	const char *why;
+
+	qdb_socket_start_tls(&session->client,
+						 session->login.from_member ? qdb_tls_accept(false, &why) : qdb_accept_client_tls());
 	session->stage = QDB_CLIENT_HANDSHAKE;
 }
 
@@ -39,23 +44,6 @@ negotiate(QdbSession *session, bool tls)
 		qdb_refuse_session(session, "08P01", "invalid SSL or GSSAPI encryption request", NULL, NULL);
 	else if (tls)
 		start_tls(session);
-}
-
-/*
- * Keeps the client's connection open until the server closes ours, because clients treat EOF as
- * confirmation.
- */
-static void
-pass_cancel(QdbSession *canceler, const QdbSession *target)
-{
-	QdbSocket  *socket = &canceler->link.socket;
-
-	if (!qdb_socket_connect(socket, &target->link.address, canceler))
-		return;
-	qdb_buffer_add_u32(&socket->out, 8 + sizeof(target->link.cancel_key));
-	qdb_buffer_add_u32(&socket->out, CANCEL_REQUEST_CODE);
-	qdb_buffer_add(&socket->out, target->link.cancel_key, sizeof(target->link.cancel_key));
-	canceler->stage = QDB_CLIENT_CANCELING;
 }
 
 /* may_forward allows the routers of other members to be asked. */
@@ -83,7 +71,7 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 			continue;
 		target->request.cancelled = true;
 		if (target->link.stage == QDB_LINK_UP)
-			pass_cancel(canceler, target);
+			qdb_pass_cancel_to_server(canceler, &target->link);
 		else
 			qdb_cancel_held_request(target);
 		qdb_socket_watch(&target->client, true);
@@ -242,9 +230,14 @@ take_packet(QdbSession *session)
 	};
 	if (code == NEGOTIATE_SSL_CODE || code == NEGOTIATE_GSS_CODE)
 		negotiate(session, code == NEGOTIATE_SSL_CODE && offers_tls(session));
+	else if (code == QDB_MEMBER_TLS_CODE && qdb_cluster_link == NULL)
+	{
+		session->login.from_member = true;
+		negotiate(session, true);
+	}
 	else if (code == CANCEL_REQUEST_CODE || code == QDB_FORWARDED_CANCEL_CODE)
 		qdb_cancel_by_key(session, rest, code == CANCEL_REQUEST_CODE && qdb_cluster_link == NULL);
-	else if (PG_PROTOCOL_MAJOR(code) == 3)
+	else if (PG_PROTOCOL_MAJOR(code) == 3 && !session->login.from_member)
 		start_up(session, code, rest);
 	else
 		qdb_refuse_session(session, "0A000", "unsupported frontend protocol", "The router supports protocol versions 3.0 and 3.2.", NULL);

@@ -288,6 +288,7 @@ typedef struct QdbLogin
 	QdbRoute	route;
 	int64		prompted_us;	/* 0 unless the server waits for the client */
 	int			negotiations;	/* SSLRequest and GSSENCRequest */
+	bool		from_member;	/* it uses the members' TLS, and can only cancel */
 	bool		asked;			/* a server has started authenticating it */
 	bool		had_turn;
 	bool		authenticated;
