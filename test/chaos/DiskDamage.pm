@@ -25,10 +25,10 @@ my %files = (
 	relmap => qr{/pg_filenode\.map$},
 	promise => qr{^quantadb/promise$},
 	floor => qr{^quantadb/floor$},
-	raft => qr{^quantadb/raft/},
+	raft => qr{^quantadb/pgsql_tmp_raft/},
 	identity => qr{^quantadb/identity$},
-	keys => qr{^quantadb/keys/},
-	other => qr{^quantadb/(?!(?:promise|floor|identity)$|raft/|keys/)});
+	keys => qr{^quantadb/(?:pgsql_tmp_)?keys/},
+	other => qr{^quantadb/(?!(?:promise|floor|identity|raft)$|pgsql_tmp_(?:raft|keys)/|keys/)});
 
 my @kinds = map { my $target = $_; map { "$target:$_" } @ways } 'wal', sort(keys %relations), sort keys %files;
 

@@ -17,7 +17,7 @@ my @schema = ('CREATE TABLE constant (id int PRIMARY KEY, pad text)',
 	'VACUUM (FREEZE, ANALYZE) constant');
 my $read_constant = q{SELECT md5(string_agg(pad, '' ORDER BY id)) FROM constant};
 
-my %files = (raft_log => 'quantadb/raft/raft.log', promise => 'quantadb/promise');
+my %files = (raft_log => 'quantadb/pgsql_tmp_raft/raft.log', promise => 'quantadb/promise');
 
 # Takes site, operator, random, and report: a sub that is given a description.
 sub new

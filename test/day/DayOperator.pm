@@ -120,7 +120,10 @@ sub rotate_keys
 {
 	my ($self) = @_;
 	my $shop = $self->{shop};
-	my $key_of = sub { (QuantaCluster::slurp($shop->node($_[0])->{data} . '/quantadb/keys/node.pem') =~ /PRIVATE KEY-+([^-]+)/)[0] };
+	my $key_of = sub {
+		my $path = $shop->node($_[0])->{data} . '/quantadb/pgsql_tmp_keys/node.pem';
+		return (QuantaCluster::slurp($path) =~ /PRIVATE KEY-+([^-]+)/)[0];
+	};
 	return ("rotate the members' keys", sub {
 		my %before = map { $_ => $key_of->($_) } $shop->data_nodes;
 		$shop->on_primary('SELECT quantadb_rotate_certificates()');

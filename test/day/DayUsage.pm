@@ -66,7 +66,7 @@ sub sample
 		{
 			my $state = $c->wal_folder($i) =~ s/pg_wal$/quantadb/r;
 			$self->record('MB in pg_wal', "$name n$i", $c->wal_mb($i));
-			$self->record('kB of Raft log', "$name n$i", kilobytes_in("$state/raft"));
+			$self->record('kB of Raft log', "$name n$i", kilobytes_in("$state/pgsql_tmp_raft"));
 			$self->record('kB in the directory quantadb', "$name n$i", kilobytes_in($state));
 			%processes = (%processes, processes($c, $name, $i));
 		}

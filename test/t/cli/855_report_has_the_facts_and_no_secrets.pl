@@ -48,7 +48,8 @@ sub plant_secrets
 	my $http = $c->node(1)->{host} . ':' . $c->node(1)->{http};
 	my @tokens = map { $c->sql(1, "SELECT quantadb_$_") } "api_token('admin')", 'join_token()', 'link_token()';
 	push @secrets, map { (split /\./)[2] } @tokens;
-	push @secrets, QuantaCluster::slurp($c->node(1)->{data} . '/quantadb/keys/node.pem') =~ /KEY-----\n(.{30})/;
+	push @secrets, QuantaCluster::slurp($c->node(1)->{data} . '/quantadb/pgsql_tmp_keys/node.pem')
+	  =~ /KEY-----\n(.{30})/;
 	$c->sql(1, $_) for q{CREATE ROLE watcher LOGIN PASSWORD 'PLANTED_password' IN ROLE pg_monitor},
 	  q{CREATE ROLE operator LOGIN IN ROLE quantadb_admin},
 	  q{CREATE TABLE t (k text PRIMARY KEY); INSERT INTO t VALUES ('PLANTED_row')},

@@ -28,7 +28,7 @@ $c->stop(1);
 my $promise = $c->node(1)->{data} . '/quantadb/promise';
 ok(-e $promise, 'a member has a promise');
 rename $promise, "$promise.gone" or die $!;
-unlink $c->node(1)->{data} . '/quantadb/raft/promise.copy' or die $!;
+unlink $c->node(1)->{data} . '/quantadb/pgsql_tmp_raft/promise.copy' or die $!;
 ok(!$c->pg_ctl(1, '-w', '-t', '60', '-l', $c->node(1)->{log}, 'start'), 'without it and its copy a member does not start');
 like(QuantaCluster::slurp($c->node(1)->{log}), qr/FATAL:.*promise" is missing.*HINT:.*cannot vote safely/s, 'and the log says why');
 

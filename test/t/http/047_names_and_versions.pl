@@ -76,7 +76,7 @@ like(refused_start(), qr/FATAL: .*identity" is damaged\n.*HINT:.*join/, 'a damag
 put($identity, $good);
 for my $name (qw(raft.log raft.meta))
 {
-	my $path = $c->node(2)->{data} . "/quantadb/raft/$name";
+	my $path = $c->node(2)->{data} . "/quantadb/pgsql_tmp_raft/$name";
 	my $bytes = QuantaCluster::slurp($path);
 	my $header = substr($bytes, 0, 4) . pack('V', 99) . substr($bytes, 8, $name eq 'raft.log' ? 16 : 24);
 	put($path, $header . pack('V', crc32c($header)) . substr($bytes, length($header) + 4));

@@ -151,7 +151,8 @@ for my $i (1, 2)
 	is(curl($i, 'https', '/cluster/settings', '-X', 'PATCH', '-d', '{"min_failover_interval": "1s"}'), '401', "n$i: control without a token");
 	is(curl($i, 'https', '/cluster/settings', '-X', 'PATCH', '-d', '{"min_failover_interval": "1s"}', @as_admin), '200', "n$i: with one");
 	isnt(curl($i, 'https', '/cluster/settings', '-X', 'PATCH', '-d', '{"min_failover_interval": ', @as_admin), '200', "n$i: with half a body");
-	is(curl($i, 'https', '/cluster/pause', '-X', 'POST', '--cert', $c->node(2)->{data} . '/quantadb/keys/node.pem'), '200', "n$i: with a certificate");
+	is(curl($i, 'https', '/cluster/pause', '-X', 'POST',
+		'--cert', $c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/node.pem'), '200', "n$i: with a certificate");
 	is(curl($i, 'https', '/cluster/resume', '-X', 'POST', @as_admin), '200', "n$i: resume");
 }
 ask(1, 'SELECT quantadb_rotate_certificates()');

@@ -8,7 +8,7 @@ use QuantaBootstrap;
 
 my $c = QuantaBootstrap->new(n => 3, voters => [ 1, 2, 3 ]);
 
-sub keys_of { my ($i) = @_; return $c->node($i)->{data} . '/quantadb/keys' }
+sub keys_of { my ($i) = @_; return $c->node($i)->{data} . '/quantadb/pgsql_tmp_keys' }
 sub failures { return scalar map { QuantaCluster::slurp($c->node($_)->{log}) =~ /could not store the CA key/g } 2, 3 }
 sub voters { return $c->sql(1, q{SELECT count(*) FROM quantadb_nodes WHERE role = 'voter'}) }
 

@@ -82,7 +82,7 @@ ok(logged_since(2, $at, qr/max_wal_senders must not be 0.*\n.*HINT/), 'and says 
 QuantaCluster::append_file($conf, "max_wal_senders = 10\n");
 
 # ---- a damaged Raft log ----
-my ($raft) = grep { -f && -s } glob($c->node(2)->{data} . '/quantadb/raft/*log*');
+my ($raft) = grep { -f && -s } glob($c->node(2)->{data} . '/quantadb/pgsql_tmp_raft/*log*');
 ok($raft, 'there is a Raft log');
 my $good = QuantaCluster::slurp($raft);
 for my $damage (['a header of nothing' => "\0" x 64 . substr($good, 64)], ['half a file' => substr($good, 0, 100)],

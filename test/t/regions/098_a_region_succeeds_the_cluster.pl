@@ -106,5 +106,6 @@ for my $i (@eu)
 $c->sql_becomes($new, q{SELECT count(DISTINCT node) FROM quantadb_journal WHERE event = 'rewind_done'}, '3', 'they were rewound');
 is($c->sql($new, q{SELECT count(*) FROM quantadb_journal WHERE event LIKE 'clone%'}), '0', 'and not cloned');
 $c->becomes(sub { (routed(2, 'SELECT pg_is_in_recovery()'))[1] }, 'f', 'their routers lead to the new primary');
-$c->becomes(sub { scalar grep { -e $c->node($_)->{data} . '/quantadb/keys/former.key' } @us }, 0, 'the offers have ended');
+$c->becomes(sub { scalar grep { -e $c->node($_)->{data} . '/quantadb/pgsql_tmp_keys/former.key' } @us },
+	0, 'the offers have ended');
 done_testing();

@@ -58,9 +58,9 @@ $c->becomes(sub { $c->log_of($_) }, qr/WARNING:.*node "n1" of the former cluster
 ok($c->write_ok(1), 'n1 still accepts writes');
 
 # ---- n4 is still a member there, but offers the notice with another key ----
-my $key = $c->node(4)->{data} . '/quantadb/keys/former.key';
+my $key = $c->node(4)->{data} . '/quantadb/pgsql_tmp_keys/former.key';
 rename($key, "$key.saved") or die "$key: $!";
-link($c->node(3)->{data} . '/quantadb/keys/former.key', $key) or die "$key: $!";
+link($c->node(3)->{data} . '/quantadb/pgsql_tmp_keys/former.key', $key) or die "$key: $!";
 $c->start(4);
 $c->becomes(sub { $c->log_of(1) }, qr/rejected a notice .*: the sender does not have the key/, 'a notice under another member\'s name is rejected');
 ok($c->write_ok(1), 'n1 still accepts writes');

@@ -14,7 +14,7 @@ $c->sql(1, q{SELECT quantadb_set('open_timeout', '30s')});
 my $voters = q{SELECT string_agg(name, ',' ORDER BY name) FROM quantadb_nodes WHERE role = 'voter'};
 
 # A directory in place of the temporary file keeps n2 from storing the key.
-my $obstacle = $c->node(2)->{data} . '/quantadb/keys/ca.key.tmp';
+my $obstacle = $c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/ca.key.tmp';
 mkdir $obstacle or die "$obstacle: $!";
 my $caller = QuantaSession->new($c, 3)->put(query(q{SELECT quantadb_promote_region('us')}));
 $c->sql_becomes(2, q{SELECT count(*) > 0 FROM quantadb_journal WHERE event = 'swap_blocked' AND reason LIKE '%CA key%'}, 't',

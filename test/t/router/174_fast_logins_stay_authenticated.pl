@@ -94,7 +94,7 @@ ok(is_outdated($local) && is_outdated($remote . $client_hello), 'a key rotation 
 $c->becomes(sub { cipher(2) }, $PASS_CIPHER, 'the router gets a new pass');
 
 # The router does not know that the server has discarded its pass.
-QuantaCluster::append_file("$server->{data}/quantadb/keys/node.pem", "\n");
+QuantaCluster::append_file("$server->{data}/quantadb/pgsql_tmp_keys/node.pem", "\n");
 like(cipher(2), qr/^(?!$PASS_CIPHER)TLS/, 'after an outdated pass, the same login continues with certificates');
 
 # ---- Protocol 3.2 ----

@@ -93,7 +93,8 @@ $c->join_witness(3);
 $c->wait_complete;
 
 # A voter fetches the CA's key some time after it got its vote.
-$c->wait_for(sub { -e "$disk/n2/data/quantadb/keys/ca.key" && -e "$disk/n3/quantadb_witness/pg_replslot/quantadb/keys/ca.key" }, 30,
+$c->wait_for(sub { -e "$disk/n2/data/quantadb/pgsql_tmp_keys/ca.key"
+	  && -e "$disk/n3/quantadb_witness/pg_replslot/quantadb/pgsql_tmp_keys/ca.key" }, 30,
 	'all voters have the key of the CA');
 $c->sql(1, insert('streamed'));
 $c->wait_replayed(2, 1);
@@ -125,7 +126,8 @@ my $rows = $c->fingerprint(2);
 is($c->fingerprint(1), $rows, 'and then has the same tables as the primary');
 
 my @keys = map { slurp($_) =~ /PRIVATE KEY-----\n(.{64})\n/ }
-  map { ("$_/quantadb/keys/ca.key", "$_/quantadb/keys/node.pem") } $data, $c->node(2)->{data}, "$disk/n3/quantadb_witness/pg_replslot";
+  map { ("$_/quantadb/pgsql_tmp_keys/ca.key", "$_/quantadb/pgsql_tmp_keys/node.pem") }
+  $data, $c->node(2)->{data}, "$disk/n3/quantadb_witness/pg_replslot";
 is(scalar @keys, 6, 'each member has its own key and that of the CA');
 $c->sql(2, "COPY (SELECT 'control-' || 'row') TO '$disk/plain/control'");
 $c->stop($_) or die "n$_ does not stop" for 1, 2, 3;
@@ -142,7 +144,8 @@ SKIP:
 	$c->wait_for(sub { index(slurp("$c->{dir}/written"), $controls[-1]) >= 0 }, 30, 'the audit is complete');
 	my %written = map { (s/ \(deleted\)$//r => 1) } grep { m{^/} } split(/\n/, slurp("$c->{dir}/written"));
 	is(scalar(grep { delete $written{$_} } @controls, "$disk/plain/control"), 5, 'the audit sees files that are written elsewhere, even if they are removed');
-	is_deeply([ grep { my $part = $_; !grep { index($_, $part) >= 0 } keys %written } qw(/quantadb/lost/ /quantadb/keys/ /quantadb/raft/ /quantadb_witness/) ],
+	is_deeply([ grep { my $part = $_; !grep { index($_, $part) >= 0 } keys %written }
+			qw(/quantadb/lost/ _keys/ _raft/ /quantadb_witness/) ],
 		[], 'it has seen saved WAL, keys, the Raft log and the witness');
 	my $inside = join('|', @encrypted);
 	delete @written{ grep { m{^\Q$c->{dir}\E/unencrypted/} } keys %written };

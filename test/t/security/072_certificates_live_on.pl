@@ -7,7 +7,7 @@ use QuantaCluster;
 use Test::More;
 
 sub openssl { return QuantaCluster::run_ok('openssl', @_) }
-sub pem { my ($c, $i) = @_; return $c->node($i)->{data} . '/quantadb/keys/node.pem' }
+sub pem { my ($c, $i) = @_; return $c->node($i)->{data} . '/quantadb/pgsql_tmp_keys/node.pem' }
 
 # ---- lifetimes of seconds, and a passphrase ----
 my $c = QuantaCluster->new_cluster(n => 3, conf => "quantadb.certificate_lifetime = '30s'
@@ -16,8 +16,9 @@ for my $i (1, 2)
 {
 	like(QuantaCluster::slurp(pem($c, $i)), qr/BEGIN ENCRYPTED PRIVATE KEY/, "n$i: its key is encrypted");
 	unlike(QuantaCluster::slurp(pem($c, $i)), qr/BEGIN PRIVATE KEY/, "n$i: and not there in the clear too");
-	like(QuantaCluster::slurp($c->node($i)->{data} . '/quantadb/keys/ca.key'), qr/BEGIN ENCRYPTED/, "n$i: the authority's too")
-		if -e $c->node($i)->{data} . '/quantadb/keys/ca.key';
+	like(QuantaCluster::slurp($c->node($i)->{data} . '/quantadb/pgsql_tmp_keys/ca.key'), qr/BEGIN ENCRYPTED/,
+		"n$i: the authority's too")
+		if -e $c->node($i)->{data} . '/quantadb/pgsql_tmp_keys/ca.key';
 }
 my %first = map { $_ => openssl('x509', '-in', pem($c, $_), '-noout', '-serial') } 1, 2;
 $c->wait_for(sub { !grep { openssl('x509', '-in', pem($c, $_), '-noout', '-serial') eq $first{$_} } 1, 2 },
@@ -73,5 +74,5 @@ $d->wait_for(sub { $d->write_ok(1) }, 30, 'n1 is primary again');
 $d->sql_try(2, "SELECT quantadb_join('$host', '$token')", timeout => 120);
 $d->wait_for(sub { $d->state(2) eq 'replica' }, 60, 'n2 streams');
 pass("members with a company's certificates");
-ok(!-e $d->node(1)->{data} . '/quantadb/keys/ca.key', 'no authority of our own was made');
+ok(!-e $d->node(1)->{data} . '/quantadb/pgsql_tmp_keys/ca.key', 'no authority of our own was made');
 done_testing();

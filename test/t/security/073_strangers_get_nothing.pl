@@ -19,6 +19,7 @@ $c->wait_for(sub { my ($rc, $out) = $c->sql_try(1, 'SELECT can_lose FROM quantad
 my $dir = "$c->{dir}/pki";
 make_path($dir);
 my $keys = $c->node(1)->{data} . '/quantadb/keys';
+my $private = $c->node(1)->{data} . '/quantadb/pgsql_tmp_keys';
 
 sub run_out
 {
@@ -58,12 +59,12 @@ sub hears
 # ---- files ----
 for my $i (1 .. 3)
 {
-	my $folder = $c->node($i)->{data} . '/quantadb/keys';
+	my $folder = $c->node($i)->{data} . '/quantadb/pgsql_tmp_keys';
 	my @open = grep { (stat)[2] & 077 } glob("$folder/*");
 	is("@open", '', "n$i: keys are readable by their owner only");
 	$c->wait_for(sub { -e "$folder/ca.key" }, 30, "n$i, a voter, has the authority's key");
 }
-my $text = openssl('x509', '-in', "$keys/node.pem", '-noout', '-text');
+my $text = openssl('x509', '-in', "$private/node.pem", '-noout', '-text');
 like($text, qr/URI:quantadb:[0-9a-f-]{36}:1:\d+:0/, 'a certificate names cluster, member and incarnation');
 like($text, qr/CN ?= ?n1/, 'and the node');
 
@@ -75,7 +76,7 @@ openssl('req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes',
 openssl('x509', '-req', '-in', "$dir/w.csr", '-CA', "$dir/ca.crt", '-CAkey', "$dir/ca.key",
 	'-CAcreateserial', '-days', '1', '-out', "$dir/w.crt");
 # the true authority, over in this very second, for a key that no member has
-openssl('x509', '-req', '-in', "$dir/w.csr", '-CA', "$keys/ca.crt", '-CAkey', "$keys/ca.key",
+openssl('x509', '-req', '-in', "$dir/w.csr", '-CA', "$keys/ca.crt", '-CAkey', "$private/ca.key",
 	'-CAcreateserial', '-CAserial', "$dir/serial", '-days', '0', '-out', "$dir/e.crt");
 openssl('req', '-x509', '-key', "$dir/w.key", '-days', '1', '-subj', '/CN=quantadb joiner', '-out', "$dir/s.crt");
 ok(-s "$dir/$_", "$_ was made for this test") for 'w.crt', 'e.crt', 's.crt';
@@ -101,10 +102,10 @@ hears('replication: who wants to join has no business there', qr/unknown ca|self
 	1, 'replication', '-cert', "$dir/s.crt", '-key', "$dir/w.key");
 
 # ---- another node's certificate ----
-my $other = $c->node(2)->{data} . '/quantadb/keys/node.pem';
-my $mine = QuantaCluster::slurp($c->node(3)->{data} . '/quantadb/keys/node.pem');
+my $other = $c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/node.pem';
+my $mine = QuantaCluster::slurp($c->node(3)->{data} . '/quantadb/pgsql_tmp_keys/node.pem');
 $c->stop(3);
-QuantaCluster::run_ok('cp', $other, $c->node(3)->{data} . '/quantadb/keys/node.pem');
+QuantaCluster::run_ok('cp', $other, $c->node(3)->{data} . '/quantadb/pgsql_tmp_keys/node.pem');
 $c->start(3);
 $c->wait_for(sub { QuantaCluster::slurp($c->node(1)->{log}) =~ /certificate belongs to a different member|refused/ ||
 	$c->sql(1, q{SELECT connected FROM quantadb_nodes WHERE name = 'n3'}) eq 'f' }, 30, 'n3 is not let in');
@@ -112,7 +113,7 @@ $c->sql(1, 'CREATE TABLE t (x int)');
 $c->sql_becomes(1, q{SELECT connected FROM quantadb_nodes WHERE name = 'n3'}, 'f', 'a node with the key of another is not let in');
 $c->sql_becomes(1, q{SELECT count(*) FROM quantadb_replication WHERE node = 'n3' AND state = 'streaming'}, '0', 'and gets no WAL');
 $c->stop(3);
-open(my $f, '>', $c->node(3)->{data} . '/quantadb/keys/node.pem') or die;
+open(my $f, '>', $c->node(3)->{data} . '/quantadb/pgsql_tmp_keys/node.pem') or die;
 print $f $mine;
 close $f;
 $c->start(3);
@@ -133,7 +134,7 @@ sub times_in_raft_log
 {
 	my ($shown) = @_;
 	my $hash = sha256(pack('H*', (split /[.]/, $shown)[2]));
-	my $log = join '', map { QuantaCluster::slurp($_) } glob($c->node(1)->{data} . '/quantadb/raft/*');
+	my $log = join '', map { QuantaCluster::slurp($_) } glob($c->node(1)->{data} . '/quantadb/pgsql_tmp_raft/*');
 	return scalar(() = $log =~ /\Q$hash\E/g);
 }
 is(times_in_raft_log($guess), 0, 'does not reach the Raft log');
@@ -150,9 +151,9 @@ like($err, qr/token is unknown, already used, or expired/, 'an expired token');
 diag("quantadb_join: $err") if $err =~ /ERROR: +(?!57P)/;
 $c->wait_for(sub { $c->state(4) eq 'replica' }, 60, 'n4 streams');
 cmp_ok(times_in_raft_log($token), '>', $mentions, 'the token itself works, and does reach the log');
-ok(!-e $c->node(4)->{data} . '/quantadb/keys/ca.key', 'a replica does not get the key of the authority');
+ok(!-e $c->node(4)->{data} . '/quantadb/pgsql_tmp_keys/ca.key', 'a replica does not get the key of the authority');
 my $keep = "$dir/removed.pem";
-QuantaCluster::run_ok('cp', $c->node(4)->{data} . '/quantadb/keys/node.pem', $keep);
+QuantaCluster::run_ok('cp', $c->node(4)->{data} . '/quantadb/pgsql_tmp_keys/node.pem', $keep);
 
 # ---- removed ----
 hears('the certificate of a member is taken', qr/Verify return code: 0/,
@@ -166,11 +167,12 @@ $c->becomes(sub { scalar(() = $c->log_of(1) =~ /Refused a connection: the node w
 
 # ---- rotation ----
 my $old_key = "$dir/old.pem";
-QuantaCluster::run_ok('cp', $c->node(2)->{data} . '/quantadb/keys/node.pem', $old_key);
+QuantaCluster::run_ok('cp', $c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/node.pem', $old_key);
 $c->sql(1, 'SELECT quantadb_rotate_certificates()');
 $c->wait_for(sub { (() = $c->sql(1, q{SELECT reason FROM quantadb_journal WHERE event = 'certificate'}) =~ /no longer accepted/g) == 3 },
 	60, 'three nodes have new keys');
-isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/keys/node.pem'), 'there is a new key');
+isnt(QuantaCluster::slurp($old_key), QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/node.pem'),
+	'there is a new key');
 probe($until_closed, 1, 'replication', '-cert', $old_key, '-key', $old_key);
 $c->wait_for(sub { $c->log_of(1) =~ /Refused a connection: the peer's key does not match the key registered for that member/ }, 20, 'an old key is refused');
 pass('the old key is worth nothing');

@@ -20,7 +20,7 @@ $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 my $dir = "$c->{dir}/pki";
 make_path($dir);
 my $keys = $c->node(1)->{data} . '/quantadb/keys';
-my $own = $c->node(2)->{data} . '/quantadb/keys/node.pem';
+my $own = $c->node(2)->{data} . '/quantadb/pgsql_tmp_keys/node.pem';
 QuantaCluster::run_ok('cp', $own, "$dir/own.pem");
 
 sub openssl { return QuantaCluster::run_ok('openssl', @_) }
@@ -49,8 +49,9 @@ openssl('req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes',
 sub sign
 {
 	my ($name, $ca, $key, $days) = @_;
-	openssl('x509', '-req', '-in', "$dir/$key.csr", '-CA', "$ca/ca.crt", '-CAkey', "$ca/ca.key", '-CAcreateserial', '-CAserial',
-		"$dir/serial", '-days', $days, '-extfile', "$dir/ext", '-out', "$dir/$name.crt");
+	my $ca_key = $ca =~ s{/keys$}{/pgsql_tmp_keys}r . '/ca.key';
+	openssl('x509', '-req', '-in', "$dir/$key.csr", '-CA', "$ca/ca.crt", '-CAkey', $ca_key, '-CAcreateserial',
+		'-CAserial', "$dir/serial", '-days', $days, '-extfile', "$dir/ext", '-out', "$dir/$name.crt");
 	QuantaCluster::append_file("$dir/$name.pem", QuantaCluster::slurp("$dir/$name.crt") . QuantaCluster::slurp("$dir/$key.key"));
 	return "$dir/$name.pem";
 }

@@ -8,7 +8,8 @@ use QuantaCluster;
 use Test::More;
 
 my $c = QuantaCluster->new(n => 1, env => sub { ChaosDisk::environment(@_, "$FindBin::Bin/../../chaos") });
-sub key_files { return join('', map { QuantaCluster::slurp($c->node(1)->{data} . "/quantadb/keys/$_") } qw(ca.crt ca.key node.pem)) }
+my @files = map { $c->node(1)->{data} . "/quantadb/$_" } qw(keys/ca.crt pgsql_tmp_keys/ca.key pgsql_tmp_keys/node.pem);
+sub key_files { return join('', map { QuantaCluster::slurp($_) } @files) }
 
 sub keys_survive
 {

@@ -31,7 +31,7 @@ $c->becomes(sub { $session->sql("SELECT count(*) >= 2 FROM quantadb_journal WHER
 $c->configure_sleep(sleep_after => '1s');
 $c->await_sleep;
 $c->stop($r);
-my $file = $c->node($r)->{data} . '/quantadb_witness/pg_replslot/quantadb/keys/node.pem';
+my $file = $c->node($r)->{data} . '/quantadb_witness/pg_replslot/quantadb/pgsql_tmp_keys/node.pem';
 my $certificate = QuantaCluster::slurp($file);
 $c->configure_file($r, "quantadb.sleep_after = '1h'");
 $c->start($r);

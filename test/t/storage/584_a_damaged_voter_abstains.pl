@@ -94,7 +94,8 @@ floor_is_restored($victim);
 my ($restored, @others) = ($victim, $c->all_but($victim));
 $c->wait_complete;
 crash_together();
-unlink $c->node($others[0])->{data} . "/quantadb/$_" or die "$_: $!" for qw(floor identity.copy raft/raft.mark);
+unlink $c->node($others[0])->{data} . "/quantadb/$_" or die "$_: $!"
+  for qw(floor identity.copy pgsql_tmp_raft/raft.mark);
 $c->start($_) for $restored, $others[0];
 ok($c->await_primary, 'a restored floor and a new one suffice for an election');
 $c->start($others[1]);

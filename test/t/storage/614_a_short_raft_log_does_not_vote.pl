@@ -8,7 +8,7 @@ use QuantaFiles;
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3);
-my $log = $c->node(1)->{data} . '/quantadb/raft/raft.log';
+my $log = $c->node(1)->{data} . '/quantadb/pgsql_tmp_raft/raft.log';
 my $can_lose = 'SELECT can_lose FROM quantadb_status()';
 
 sub abstains
@@ -45,7 +45,7 @@ $c->sql_becomes($p, repairs(1), 1, 'the journal has the repair');
 # ---- no Raft directory ----
 my ($other, $victim) = $c->all_but($p);
 $c->stop($_) for $victim, $other;
-remove_tree($c->node($victim)->{data} . '/quantadb/raft');
+remove_tree($c->node($victim)->{data} . '/quantadb/pgsql_tmp_raft');
 $c->start($victim);
 abstains($victim, $p, 'a node without Raft files abstains while a voter is down');
 $c->start($other);

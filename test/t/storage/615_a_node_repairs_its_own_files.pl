@@ -9,14 +9,15 @@ use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 1);
 my $own = $c->node(1)->{data} . '/quantadb';
-my @keys = map { "keys/$_" } qw(ca.crt ca.key node.pem);
-my @files = (@keys, qw(identity promise raft/raft.log raft/raft.meta));
+my @keys = qw(keys/ca.crt pgsql_tmp_keys/ca.key pgsql_tmp_keys/node.pem);
+my @raft = map { "pgsql_tmp_raft/raft.$_" } qw(log meta);
+my @files = (@keys, qw(identity promise), @raft);
 
 sub epoch { return $c->sql(1, 'SELECT epoch FROM quantadb_status()') }
 sub keys_now { return join '', map { contents("$own/$_") } @keys }
 
 $c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x');
-$c->wait_for(sub { -e "$own/keys/node.pem.copy" }, 30, 'the keys have copies');
+$c->wait_for(sub { -e "$own/pgsql_tmp_keys/node.pem.copy" }, 30, 'the keys have copies');
 my $keys = keys_now();
 my %first = map { $_ => contents("$own/$_") } @files;
 
@@ -47,9 +48,9 @@ $c->start(1);
 is($c->sql($c->await_primary, 'SELECT x FROM t'), 1, 'from which the server recovers');
 
 for my $case (
-	['a wrong bit' => sub { flip_bit("$own/$_", m{^keys} ? 100 : undef) for @files }],
+	['a wrong bit' => sub { flip_bit("$own/$_", m{keys/} ? 100 : undef) for @files }],
 	['no files' => sub { unlink "$own/$_" or die "$_: $!" for @files }],
-	['older files' => sub { overwrite("$own/$_", $first{$_}) for qw(promise raft/raft.log raft/raft.meta) }])
+	['older files' => sub { overwrite("$own/$_", $first{$_}) for 'promise', @raft }])
 {
 	my ($name, $damage) = @$case;
 	my $epoch = epoch();
@@ -72,7 +73,7 @@ $c->sql(1, q{SELECT quantadb_alter_system('work_mem', '6MB')});
 is($c->sql(1, 'SHOW work_mem'), '6MB', 'a wrong bit in the installed version does not hide later changes');
 
 $c->stop(1);
-remove_tree("$own/raft");
+remove_tree("$own/pgsql_tmp_raft");
 $c->start(1);
 $c->wait_for(sub { $c->log_of(1) =~ /abstains from Raft elections/ }, 30, 'without any Raft file, the node waits');
 like(($c->sql_try(1, q{SELECT quantadb_recover('new')}))[2], qr/empty its directory "quantadb".*pg_promote\(\) and quantadb_init/,
@@ -86,7 +87,7 @@ $c->await_primary;
 is($c->sql(1, 'SELECT x FROM t'), 1, 'which keeps the data');
 
 # ---- I16 ----
-$c->wait_for(sub { -e "$own/keys/node.pem.copy" }, 30, 'the new keys have copies');
+$c->wait_for(sub { -e "$own/pgsql_tmp_keys/node.pem.copy" }, 30, 'the new keys have copies');
 $c->stop(1);
 QuantaCluster::run_ok('cp', '-a', $own, "$own.restored");
 remove_tree($own);
@@ -94,6 +95,6 @@ rename("$own.restored", $own) or die "rename: $!";
 flip_bit("$own/identity");
 $c->start(1);
 is($c->state_now(1), 'inert', 'the second copy of the identity does not make a restored directory a member');
-is_deeply([ grep { contents($_) =~ /PRIVATE KEY/ } glob("$own.stranger.1/keys/*") ], [], 'and no private key stays');
+is_deeply([ grep { contents($_) =~ /PRIVATE KEY/ } glob("$own.stranger.1/*keys/*") ], [], 'and no private key stays');
 
 done_testing();

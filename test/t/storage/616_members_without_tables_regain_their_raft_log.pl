@@ -24,11 +24,11 @@ $c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x');
 is($c->sql(1, q{SELECT count(*) FROM quantadb_journal WHERE event ~ 'damage|lost'}), 0, 'joining is no damage');
 
 $c->stop($_) for 3, 4;
-flip_bit(own(3) . "/$_") for qw(raft/raft.log promise identity);
-remove_tree(own(4) . '/raft');
+flip_bit(own(3) . "/$_") for qw(pgsql_tmp_raft/raft.log promise identity);
+remove_tree(own(4) . '/pgsql_tmp_raft');
 $c->start($_) for 3, 4;
 $c->sql_becomes(1, q{SELECT string_agg(DISTINCT node, ' ') FROM quantadb_journal
-	WHERE event = 'damage_repaired' AND reason ~ 'quantadb/raft'}, 'n3 n4', 'both are repaired');
+	WHERE event = 'damage_repaired' AND reason ~ 'quantadb/pgsql_tmp_raft'}, 'n3 n4', 'both are repaired');
 $c->sql_becomes(1, $can_lose, 1, 'the witness counts again');
 
 flip_bit(own(3) . '/promise');

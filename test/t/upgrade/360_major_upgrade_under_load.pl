@@ -163,7 +163,8 @@ is($c->sql($_, 'SHOW server_version_num') =~ s/....$//r, $version, "n$_ runs Pos
 is($c->sql($p, 'SELECT DISTINCT phase, target FROM quantadb_upgrade'), "done|$version", 'the view says so');
 is($c->sql($p, $members), $identity, 'it is the same cluster');
 is(inodes(), $inodes, 'each node has kept the files of its tables');
-is(join(' ', glob("$dir/n?/quantadb/pgsql_tmp* $dir/n?/pg_wal/pgsql_tmp* $dir/n?/pg_tblspc/*/pgsql_tmp* $dir/n?/pg_tblspc/*/PG_$old_version*")),
+is(join(' ', glob("$dir/n?/quantadb/pgsql_tmp_u* $dir/n?/pg_wal/pgsql_tmp* "
+			. "$dir/n?/pg_tblspc/*/pgsql_tmp* $dir/n?/pg_tblspc/*/PG_$old_version*")),
 	'', 'nothing of the old version is left');
 is(replication($_), $replication, "n$_ has the slots, subscriptions and origins") for $c->all;
 $c->sql($p, q{SELECT quantadb_alter_system('quantadb.clone_rate', NULL)});

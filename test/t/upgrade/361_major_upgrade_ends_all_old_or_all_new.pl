@@ -32,7 +32,7 @@ sub refused
 	return;
 }
 
-sub leftovers { return join ' ', glob("$c->{dir}/n[12]/quantadb/pgsql_tmp* $c->{dir}/n[12]/pg_wal/pgsql_tmp* $c->{dir}/n[12]/pg_tblspc/*/pgsql_tmp*") }
+sub leftovers { return join ' ', glob("$c->{dir}/n[12]/{quantadb,pg_wal,pg_tblspc/*}/pgsql_tmp_u*") }
 
 # The session has been open all the time.
 sub works_with

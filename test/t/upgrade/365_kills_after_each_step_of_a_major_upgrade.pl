@@ -176,7 +176,7 @@ for my $case (@cases)
 		is($c->sql($i, "SELECT current_setting('server_version_num')::int / 10000, max(turn) FILTER (WHERE version < 18) < min(turn) FILTER (WHERE version = 18) FROM t"),
 			'18|t', "$case: n$i runs the new version, and the old one wrote nothing after it");
 	}
-	is(join(' ', glob("$c->{dir}/n[12]/{quantadb,pg_wal,pg_tblspc/*}/pgsql_tmp*")), '', "$case: nothing is left");
+	is(join(' ', glob("$c->{dir}/n[12]/{quantadb,pg_wal,pg_tblspc/*}/pgsql_tmp_u*")), '', "$case: nothing is left");
 	$c->teardown;
 }
 done_testing();

@@ -47,7 +47,8 @@ is($c->sql($w, 'INSERT INTO own VALUES (2); SELECT sum(x) FROM own'), 3, 'it kee
 like(($c->sql_try($w, "SELECT $_"))[2], qr/is the witness of a cluster/, 'refused there: ' . s/\(.*//r)
   for q{quantadb_init('other')}, 'quantadb_promote()', "quantadb_join('127.0.0.1:" . $c->node(1)->{http} . "', '$token')";
 like($c->log_of($w), qr/\(witness\) LOG: +\[cluster\] joined cluster/, 'its log tells the lines of the witness apart');
-like(QuantaCluster::slurp("$folder/pg_replslot/quantadb/keys/node.pem"), qr/ENCRYPTED/, 'a command of the server works for the witness');
+like(QuantaCluster::slurp("$folder/pg_replslot/quantadb/pgsql_tmp_keys/node.pem"), qr/ENCRYPTED/,
+	'a command of the server works for the witness');
 $c->sql_becomes(1, 'SELECT can_lose FROM quantadb_status()', 1, 'it votes');
 $c->await_routers($w);
 is((QuantaCluster::psql($c->conninfo_routed($w) . ' sslmode=require', 'SHOW quantadb.node_name'))[1], 'n1', "its router has the server's certificate");
@@ -68,7 +69,7 @@ $other->stop(2);
 QuantaCluster::append_file($other->node(2)->{data} . '/recovery.signal', '');
 $other->start(2);
 $other->sql_becomes(2, $state, 'inert', 'a server that is restored is no witness any more');
-my @aside = glob $other->node(2)->{data} . '/quantadb_witness/stranger.*/pg_wal';
+my @aside = glob $other->node(2)->{data} . '/quantadb_witness/pgsql_tmp_stranger.*/pg_wal';
 is(scalar @aside, 1, 'its WAL is set aside');
 $other->teardown;
 
