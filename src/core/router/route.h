@@ -28,6 +28,7 @@
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
 #define QDB_ROUTE_VERSION3		"quantadb-router-3"
 #define QDB_FEATURE_SUPPLY		"s" /* accepted with the note SUPPLY */
+#define QDB_FEATURE_CONFIRM		"c" /* the router answers WANT on every link */
 #define QDB_FEATURE_SPLIT	"a"		/* for the route auto; accepted with the note POSITION */
 
 /*
@@ -193,6 +194,9 @@ typedef enum QdbOutcome
 #define QDB_SUPPLY_TURN		'T'	/* the body is a TURN note */
 #define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
 #define QDB_SUPPLY_NO_MORE		'.'
+
+/* A name for WANT if the backend only needs to know that the router has received its earlier notes. */
+#define QDB_WANT_NOTHING		"\001"
 
 /* What an open transaction holds.  Each kind includes the previous one. */
 typedef enum QdbReplayKind

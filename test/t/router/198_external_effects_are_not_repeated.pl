@@ -28,6 +28,23 @@ $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXT
 
 sub block { my ($body) = @_; return "DO \$\$ BEGIN $body; PERFORM stall(); END \$\$" }
 
+# A replica cannot write a receipt, so the router itself must know of the action before it happens.
+$c->wait_replayed($_, 1) for 2, 3;
+my $reader = QuantaSession->new($c, 3, options => '-c quantadb.route=replica');
+my ($replica, $pid) = map { $reader->sql($_) } 'SHOW quantadb.node_name', 'SELECT pg_backend_pid()';
+$replica =~ s/^n//;
+my $activity = "SELECT state, wait_event FROM pg_stat_activity WHERE pid = $pid";
+my ($go, $done) = map { "$runs.$_" } qw(go done);
+$reader->put(query(qq{DO \$\$ BEGIN WHILE pg_stat_file('$go', true) IS NULL LOOP PERFORM pg_sleep(0.05); END LOOP;
+	COPY (SELECT) TO PROGRAM 'cat >$done'; END \$\$}) . query('SELECT 1'));
+$c->sql_becomes($replica, $activity, 'active|PgSleep', 'a statement runs on a replica');
+my $router = $c->hang($c->routers(3));
+QuantaCluster::append_file($go, '');
+$c->sql_becomes($replica, $activity, 'active|ClientRead', 'it waits for the router');
+ok(!-e $done, 'before its external effect');
+kill 'CONT', $router;
+is($reader->answer . ' ' . $reader->answer, 'C:DO Z:I T D:1 C:SELECT 1 Z:I', 'and then continues');
+
 # Fields: name, setup SQL, SQL in flight when the primary dies, response.
 my $unknown = qr/FATAL:08007 closed$/;
 my $resent = qr/^C:DO Z:I$/;

@@ -180,6 +180,8 @@ take_parameters(Port *port, QdbBytes parameters)
 	}
 	qdb_router_supplies = name != NULL && strcmp(name, QDB_ROUTE_VERSION3) == 0 &&
 		memchr(parameters.data, QDB_FEATURE_SUPPLY[0], parameters.length) != NULL;
+	qdb_router_confirms = qdb_router_supplies &&
+		memchr(parameters.data, QDB_FEATURE_CONFIRM[0], parameters.length) != NULL;
 
 	/* The router of a cluster link is not trusted with a PARTING note. */
 	qdb_router_has_version3 = name != NULL && strcmp(name, QDB_ROUTE_VERSION3) == 0 && qdb_caller_token == 0;

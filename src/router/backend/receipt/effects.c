@@ -6,10 +6,12 @@
  * If the server is lost afterward, the transaction must be neither resent nor reported as rolled back.
  * A note could be lost together with the server, so the backend also writes a receipt with the outcome
  * "unknown", and continues only when a quorum has it.  The receipt of a later commit supersedes it.
+ * A replica cannot write a receipt, and with durability "async" one can be lost.  The backend then waits
+ * until the router has confirmed the note.
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/receipt/receipt.h"
+#include "router/backend/statements/statements.h"
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -44,6 +46,17 @@ static bool recorded = false;	/* in the current transaction */
 static bool foreign_tables_known = false;
 static bool foreign_tables = false;
 
+static bool
+has_durable_receipts(void)
+{
+	bool		async;
+
+	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+	async = qdb_is_async(&qdb_shared->state);
+	LWLockRelease(qdb_shared->state_lock);
+	return qdb_route_hello->epoch != 0 && !async;
+}
+
 void
 qdb_record_effect(void)
 {
@@ -57,6 +70,8 @@ qdb_record_effect(void)
 	recorded = true;
 	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();
+	if (!has_durable_receipts())
+		qdb_await_router();
 }
 
 /* Must not raise an error. */

@@ -37,6 +37,10 @@ extern void qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbSha
 
 /* ---- supply.c ---- */
 extern bool qdb_router_supplies;
+extern bool qdb_router_confirms;
+
+/* Returns when the router has processed all notes that were sent, unless it is too old to say so. */
+extern void qdb_await_router(void);
 
 extern void qdb_receive_supply(uint32 nprepared);
 

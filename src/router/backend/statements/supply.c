@@ -51,6 +51,7 @@ typedef struct Work
 } Work;
 
 bool		qdb_router_supplies = false;
+bool		qdb_router_confirms = false;
 
 static bool active = false;		/* something follows each Close */
 static bool incomplete = false; /* the router may have statements that we lack */
@@ -177,7 +178,7 @@ ask_router(const char *name)
 	StringInfoData unread;
 	bool		executes = false;
 
-	strlcpy(note.wanted, asking_cost < ASKING_BUDGET ? name : "", sizeof(note.wanted));
+	strlcpy(note.wanted, name, sizeof(note.wanted));
 	qdb_send_note_now(&note);
 	initStringInfo(&message);
 	initStringInfo(&unread);
@@ -213,8 +214,19 @@ obtain(const char *name)
 	if (!incomplete || !qdb_is_serving() || qdb_in_router_work ||
 		(name[0] != '\0' && (FetchPreparedStatement(name, false) != NULL || is_accepted(name))))
 		return false;
-	ask_router(name);
+	ask_router(asking_cost < ASKING_BUDGET ? name : "");
 	return true;
+}
+
+/* The router may not know yet that the session has deallocated its statements. */
+void
+qdb_await_router(void)
+{
+	bool		was_incomplete = incomplete;
+
+	if (qdb_router_confirms)
+		ask_router(QDB_WANT_NOTHING);
+	incomplete = was_incomplete;
 }
 
 /* ---- the move ---- */

@@ -204,6 +204,7 @@ send_hello(QdbSession *session)
 	qdb_buffer_add(&parameters, session->parameters.data, session->parameters.length);
 	qdb_buffer_add(&parameters, QDB_ROUTE_VERSION3, sizeof(QDB_ROUTE_VERSION3));
 	qdb_buffer_add(&parameters, QDB_FEATURE_SUPPLY, 1);
+	qdb_buffer_add(&parameters, QDB_FEATURE_CONFIRM, 1);
 	if (session->split != NULL)
 		qdb_buffer_add(&parameters, QDB_FEATURE_SPLIT, 1);
 	hello->parameters = qdb_buffer_bytes(&parameters);

@@ -255,10 +255,12 @@ qdb_take_want_note(QdbSession *session, const char *name)
 {
 	QdbSupply  *supply = &session->link.supply;
 
-	if (!supply->active || supply->stage != QDB_SUPPLY_IDLE)
+	if (!supply->accepted || supply->stage != QDB_SUPPLY_IDLE)
 		qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
 	else if (session->relay.half_closed || (!session->relay.dropping && session->client.rest > UNREAD_BYTES))
-		qdb_refuse_session(session, "08006", "could not restore a prepared statement of the session",
+		qdb_refuse_session(session, "08006", strcmp(name, QDB_WANT_NOTHING) == 0 ?
+						   "could not record that the statement has external effects" :
+						   "could not restore a prepared statement of the session",
 						   session->relay.half_closed ? "The client has already closed its side of the connection." :
 						   "The client is sending a further message of more than 16 MB.", NULL);
 	else
