@@ -98,6 +98,10 @@ send_welcome(void)
 	qdb_check_history();
 	if (hello->doubt.link.id != 0)
 		note.welcome.outcome = qdb_find_receipt(&hello->doubt, &note.welcome.answer);
+
+	/* A primary can open before the second copy exists that its commits wait for. */
+	if (hello->doubt.link.id != 0 && hello->epoch != 0 && note.welcome.outcome != QDB_OUTCOME_NOTHING)
+		qdb_flush_to_quorum(hello->epoch, qdb_shared->seat.record_end);
 	qdb_accept_split();
 	qdb_begin_keeping_cancel();
 	qdb_put_note(NULL, &note);
