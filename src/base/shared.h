@@ -354,6 +354,7 @@ typedef struct QdbSharedReplay
 {
 	/* A replica's lag; coordinator. */
 	pg_atomic_uint64 lag_bytes;
+	pg_atomic_uint64 known_until_us;	/* after that, lag_bytes is too old to count; monotonic */
 	pg_atomic_uint64 level_us;	/* when replay was last caught up, monotonic;
 								 * 0 unknown */
 	pg_atomic_uint64 wanted_us; /* backends: when a commit last wanted
@@ -592,7 +593,7 @@ extern void qdb_want_lease(void);
 /* True if this node is accepting writes and a majority confirms that it is the primary. */
 extern bool qdb_is_followed(void);
 
-/* True on a replica that is further behind than quantadb.max_replica_lag allows. */
+/* True on a replica whose lag exceeds a limit of this session, or is unknown.  An unknown lag is -1. */
 extern bool qdb_replica_lag_exceeded(int64 *lag_bytes, int64 *lag_us);
 
 /* Safe to call from any process, even if the worker is not running. */

@@ -87,6 +87,7 @@ qdb_shmem_startup(void)
 		pg_atomic_init_u64(&qdb_shared->strict_reads.ticket, 0);
 		pg_atomic_init_u64(&qdb_shared->replay.lag_bytes, 0);
 		pg_atomic_init_u64(&qdb_shared->replay.level_us, 0);
+		pg_atomic_init_u64(&qdb_shared->replay.known_until_us, 0);
 		ConditionVariableInit(&qdb_shared->strict_reads.done);
 		ConditionVariableInit(&qdb_shared->request_done);
 		qdb_shared->node_state = QDB_NODE_INERT;
@@ -178,13 +179,15 @@ bool
 qdb_replica_lag_exceeded(int64 *lag_bytes, int64 *lag_us)
 {
 	int64		level = (int64) pg_atomic_read_u64(&qdb_shared->replay.level_us);
+	int64		now = qdb_now_us();
+	bool		known = now < (int64) pg_atomic_read_u64(&qdb_shared->replay.known_until_us);
 
-	*lag_bytes = (int64) pg_atomic_read_u64(&qdb_shared->replay.lag_bytes);
-	*lag_us = level == 0 ? -1 : Max(qdb_now_us() - level, 0);
+	pg_read_barrier();
+	*lag_bytes = known ? (int64) pg_atomic_read_u64(&qdb_shared->replay.lag_bytes) : -1;
+	*lag_us = level == 0 ? -1 : Max(now - level, 0);
 	if (!qdb_shared->member || !RecoveryInProgress())
 		return false;
-	/* Nothing known yet counts as too far behind. */
-	return (qdb_max_lag_bytes >= 0 && (level == 0 || *lag_bytes > qdb_max_lag_bytes)) ||
+	return (qdb_max_lag_bytes >= 0 && (!known || *lag_bytes > qdb_max_lag_bytes)) ||
 		(qdb_max_lag_us >= 0 && (level == 0 || *lag_us > qdb_max_lag_us));
 }
 

@@ -44,7 +44,7 @@ check_lock_wait(void)
 		qdb_wait_elsewhere();
 	qdb_check_lag(QDB_GATE_STANDBY, NULL);
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
-	if (qdb_read_consistency == QDB_READ_EVENTUAL || lag_us <= QDB_STALLED_US || qdb_in_router_work)
+	if (qdb_read_consistency == QDB_READ_EVENTUAL || (lag_us >= 0 && lag_us <= QDB_STALLED_US) || qdb_in_router_work)
 		return;
 	waited_us = GetCurrentTimestamp() - began;
 	if (waited_us >= QDB_STALLED_US && qdb_read_elsewhere != NULL)
@@ -53,6 +53,7 @@ check_lock_wait(void)
 		ereport(qdb_refusal_level(),
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("timed out waiting for WAL replay to release a lock"),
+				 lag_us < 0 ? errdetail("Replay has not caught up with the primary since this node started.") :
 				 errdetail("Replay is " INT64_FORMAT " ms behind the primary.", lag_us / 1000),
 				 errhint("Try again, increase quantadb.read_timeout, or read from another node. %s",
 						 qdb_primary_hint())));

@@ -18,9 +18,11 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
+#include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/wal/lag.h"
 
+#define MIN_KNOWN_US		(3 * 1000 * 1000)
 #define ASK_AGAIN_US		(50 * 1000)
 
 static uint64 asked = 0;		/* newest ticket that was sent */
@@ -101,6 +103,22 @@ ask_holder(void)
 	asked_us = qdb_now_us();
 }
 
+/* A fenced primary may have been replaced, and positions compare only along one history (I3). */
+static bool
+shows_latest_position(const QdbPeer *holder, const QdbGrant *grant)
+{
+	return holder->wal_end != 0 && strcmp(holder->state, "primary") == 0 && qdb_shared->target.epoch == grant->epoch;
+}
+
+/* For how long a heartbeat says how many bytes this node lacks. */
+static int64
+heartbeat_counts_us(void)
+{
+	int64		failover_us = qdb_co.state->settings.failover_ms * INT64CONST(1000);
+
+	return Max(Max(failover_us, 3 * qdb_heartbeat_interval_us()), MIN_KNOWN_US);
+}
+
 /*
  * Lag against what the holder's heartbeats say.  They come every
  * heartbeat_interval, so time has that resolution; without them it grows.
@@ -111,19 +129,18 @@ measure_lag(void)
 	static QdbLagTracker tracker;
 	static uint64 holder = 0;
 	static int64 noted_us = 0;
-	static int64 level_us = 0;	/* when replay was last level with a heartbeat */
+	static int64 level_us = 0;	/* when replay was last level with a heartbeat; 0 never */
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 	const QdbPeer *peer = grant != NULL ? qdb_mesh_peer(grant->holder) : NULL;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
 	int64		now = qdb_now_us();
 
-	if (level_us == 0 || (peer != NULL && holder != peer->member))
+	if (peer != NULL && holder != peer->member)
 	{
 		qdb_lag_reset(&tracker);
-		holder = peer != NULL ? peer->member : 0;
-		level_us = level_us == 0 ? now : level_us;
+		holder = peer->member;
 	}
-	if (peer != NULL && peer->heard_us > noted_us && peer->wal_end != 0)
+	if (peer != NULL && peer->heard_us > noted_us && shows_latest_position(peer, grant))
 	{
 		noted_us = peer->heard_us;
 		qdb_lag_sent(&tracker, peer->wal_end, noted_us);
@@ -139,6 +156,9 @@ measure_lag(void)
 		pg_atomic_write_u64(&qdb_shared->replay.lag_bytes,
 							peer->wal_end > replayed ? peer->wal_end - replayed : 0);
 	pg_atomic_write_u64(&qdb_shared->replay.level_us, (uint64) level_us);
+	pg_write_barrier();
+	if (noted_us != 0)
+		pg_atomic_write_u64(&qdb_shared->replay.known_until_us, (uint64) (noted_us + heartbeat_counts_us()));
 }
 
 void

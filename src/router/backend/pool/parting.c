@@ -182,7 +182,7 @@ qdb_report_parting(void)
 		(qdb_move_prepares_statements() && qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
 	parting->unfit = qdb_has_lost_statement || !qdb_serves_route();
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
-	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes > 0 && lag_us > CURRENT_US));
+	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes != 0 && lag_us > CURRENT_US));
 	parting->session_user = GetSessionUserId();
 	parting->role = GetOuterUserId();
 	parting->superuser = qdb_login_is_superuser;
