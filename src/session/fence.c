@@ -118,18 +118,13 @@ qdb_refuse_bootstrapping(int elevel)
 			 errhint("Wait until GET /readiness returns status 200.")));
 }
 
-/*
- * The coordinator raises the fence, unless it hangs.  A commit that waits for a quorum is safe even then, but any
- * other would be acknowledged by a primary that may have been replaced long ago.
- */
-static bool
-is_fence_overdue(void)
+/* On a member.  The coordinator raises the fence, unless it hangs or has not run since the machine stood still. */
+bool
+qdb_fence_is_overdue(void)
 {
 	bool		replaceable;
 
-	if (qdb_shared == NULL || !qdb_shared->member ||
-		(synchronous_commit > SYNCHRONOUS_COMMIT_LOCAL_FLUSH && !qdb_shared->state.settings.async) ||
-		qdb_now_us() < (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until))
+	if (qdb_now_us() < (int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until))
 		return false;
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	replaceable = qdb_count_voters(&qdb_shared->state) > 1;
@@ -137,10 +132,15 @@ is_fence_overdue(void)
 	return replaceable;
 }
 
+/* A commit that waits for a quorum is safe without the fence.  A replaced primary could acknowledge any other. */
 static bool
 may_commit(void)
 {
-	return qdb_may_write() && !is_fence_overdue();
+	if (qdb_shared == NULL || !qdb_shared->member)
+		return true;
+	return qdb_may_write() &&
+		((synchronous_commit > SYNCHRONOUS_COMMIT_LOCAL_FLUSH && !qdb_shared->state.settings.async) ||
+		 !qdb_fence_is_overdue());
 }
 
 /*
@@ -148,18 +148,18 @@ may_commit(void)
  * write waits for that as long as nobody else can have the seat.  One that is handed over is not
  * waited for, since the handover waits for writers.
  */
-static bool
-outwait_fence(int64 since_us)
+bool
+qdb_outwait_fence(int64 since_us, bool (*is_lifted) (void))
 {
 	int64		deadline = since_us;
 
 	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
 	deadline += qdb_shared->state.settings.failover_ms * INT64CONST(1000);
 	LWLockRelease(qdb_shared->state_lock);
-	while (!may_commit())
+	while (!is_lifted())
 	{
 		if (qdb_now_us() > deadline || qdb_shared->seat.handing_over)
-			return may_commit();
+			return is_lifted();
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, 10,
 						 qdb_wait_event(QDB_WAIT_PRIMARY));
 		ResetLatch(MyLatch);
@@ -171,14 +171,14 @@ outwait_fence(int64 since_us)
 static bool
 may_write_again(void)
 {
-	return may_commit() || outwait_fence(qdb_now_us());
+	return may_commit() || qdb_outwait_fence(qdb_now_us(), may_commit);
 }
 
 /* For who may only want to read: a fence that has lasted costs him no time. */
 void
 qdb_wait_out_recent_fence(void)
 {
-	(void) outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until));
+	(void) qdb_outwait_fence((int64) pg_atomic_read_u64(&qdb_shared->seat.followed_until), may_commit);
 }
 
 /* A new session waits while the seat may come to this node (cluster/election/seat.c), without a snapshot for replay to wait for. */
@@ -218,8 +218,8 @@ qdb_check_commit_while_joining(void)
 }
 
 /* A primary's write would copy the page that differs to the other members.  A standby refuses writes anyway. */
-static void
-refuse_if_marked(bool writes)
+void
+qdb_refuse_if_marked(bool writes)
 {
 	const char *why = qdb_why_mark_refuses(writes);
 
@@ -239,7 +239,7 @@ qdb_check_commit(void)
 
 	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		return;
-	refuse_if_marked(true);
+	qdb_refuse_if_marked(true);
 	if (!may_write_again())
 		qdb_refuse_write();
 	why = qdb_why_commits_do_not_wait();
@@ -262,8 +262,8 @@ qdb_check_query(QdbGate gate, const PlannedStmt *plan)
 
 	if (writes && qdb_is_bootstrapping())
 		qdb_refuse_bootstrapping(ERROR);
-	if (qdb_is_marked() && (writes || qdb_reads_user_data(plan)))
-		refuse_if_marked(writes);
+	if (writes)
+		qdb_refuse_if_marked(true);
 	if (gate == QDB_GATE_INERT || gate == QDB_GATE_OPEN)
 		return;
 	if (gate == QDB_GATE_CLOSED && (writes || plan->relationOids != NIL))
@@ -378,8 +378,8 @@ qdb_check_utility(QdbGate gate, Node *parsetree)
 		return;
 	if (IsA(parsetree, AlterSystemStmt))
 		check_alter_system((AlterSystemStmt *) parsetree);
-	if (qdb_is_marked() && (!is_harmless(parsetree) || IsA(parsetree, CopyStmt)))
-		refuse_if_marked(!is_harmless(parsetree));
+	if (!is_harmless(parsetree))
+		qdb_refuse_if_marked(true);
 	if (gate == QDB_GATE_CLOSED && (!is_harmless(parsetree) || IsA(parsetree, CopyStmt)))
 		qdb_refuse_closed();
 

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * hooks.c
- *		Where backends meet the cluster: transactions, queries, utility
- *		commands, new sessions.
+ *		Where backends meet the cluster: transactions, queries and utility commands.
  *
  * On a server that is no member the hooks only refuse writes while it joins, and in
  * sessions that have asked for a replica, and reads whose consistency is unknown.
@@ -12,23 +11,18 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/pg_authid.h"
 #include "commands/tablecmds.h"
 #include "commands/trigger.h"
-#include "libpq/libpq-be.h"
 #include "miscadmin.h"
-#include "replication/walsender.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 #include "session/api.h"
 #include "session/hooks.h"
@@ -38,7 +32,6 @@
 #include "base/nontransactional.h"
 #include "base/router_pool.h"
 #include "base/status.h"
-#include "server/walsender.h"
 #include "server/executor.h"
 #include "server/handlers.h"
 #include "server/hooks.h"
@@ -48,16 +41,9 @@ static const QdbSessionCallbacks *callbacks = NULL; /* unless a feature has them
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ExecutorRun_hook_type prev_executor_run = NULL;
 static ProcessUtility_hook_type prev_process_utility = NULL;
-static ClientAuthentication_hook_type prev_client_authentication = NULL;
 
 /* Of the transaction that commits now, if it writes; else 0. */
 static int64 commit_began_us = 0;
-
-/* In this transaction the session got its own read-only default back, or chose one. */
-static bool settled = false;
-
-/* No statement of this transaction has come yet. */
-static bool at_begin = true;
 
 /* How many queries are starting or running inside of each other, and whether one of them is strict. */
 static int	depth = 0;
@@ -70,74 +56,11 @@ typedef struct Nesting
 	bool		pushed;
 } Nesting;
 
-/* The current transaction is that of a client's login. */
-static bool logs_in = false;
-
-/*
- * A session that began on a node that was not writable gets its own default back before
- * its first statement once the node is: nobody else can have made the transaction
- * read-only by then.  What aborts undoes it, and the next transaction does it again.
- * The gate is looked at anew, since the statement may have waited for the end of a fence.
- */
-static void
-lift_read_only(void)
-{
-	bool		first = at_begin;
-
-	at_begin = false;
-	if (!qdb_forced_read_only || !first || qdb_check_gate() != QDB_GATE_OPEN)
-		return;
-
-	/*
-	 * PostgreSQL looks for no conflicts of a snapshot that was taken to read
-	 * only.  The abort would take back what SET does.
-	 */
-	if (XactReadOnly && FirstSnapshotSet && IsolationIsSerializable())
-	{
-		DefaultXactReadOnly = false;
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("this node became the primary after the session began"),
-				 errhint("Retry the transaction.")));
-	}
-	SetConfigOption("default_transaction_read_only", NULL, PGC_USERSET, PGC_S_SESSION);
-	XactReadOnly = DefaultXactReadOnly;
-	settled = true;
-}
-
-/* Does the session decide for all its transactions whether they write? */
-static bool
-chooses_access(const VariableSetStmt *set)
-{
-	ListCell   *cell;
-
-	if (set->is_local || set->name == NULL)
-		return false;
-	if (strcmp(set->name, "default_transaction_read_only") == 0)
-		return true;
-	if (strcmp(set->name, "SESSION CHARACTERISTICS") != 0)
-		return false;
-	foreach(cell, set->args)
-		if (strcmp(lfirst_node(DefElem, cell)->defname, "transaction_read_only") == 0)
-		return true;
-	return false;
-}
-
-static void
-note_choice(Node *parsetree)
-{
-	if (qdb_forced_read_only && IsA(parsetree, VariableSetStmt) && chooses_access((VariableSetStmt *) parsetree))
-		settled = true;
-}
-
 static void
 end_transaction(bool committed)
 {
 	qdb_withdraw_commit(committed);
-	if (settled && committed)
-		qdb_forced_read_only = false;
-	settled = false;
-	at_begin = true;
+	qdb_settle_read_only(committed);
 	qdb_forget_snapshot(qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_message_has_waited());
 	commit_began_us = 0;
 	qdb_end_reads();
@@ -153,11 +76,7 @@ on_transaction(XactEvent event, void *arg)
 	{
 		case XACT_EVENT_PRE_COMMIT:
 		case XACT_EVENT_PRE_PREPARE:
-			if (logs_in)
-			{
-				logs_in = false;
-				qdb_watch_catalog();
-			}
+			qdb_note_login_commit();
 			qdb_check_commit_while_bootstrapping();
 			if (qdb_shared != NULL && !qdb_shared->member)
 				qdb_check_commit_while_joining();
@@ -166,6 +85,7 @@ on_transaction(XactEvent event, void *arg)
 			commit_began_us = TransactionIdIsValid(GetTopTransactionIdIfAny()) ? qdb_now_us() : 0;
 			CHECK_FOR_INTERRUPTS();
 			qdb_check_commit();
+			qdb_check_collations_of_apply();
 			if (callbacks != NULL)
 				callbacks->before_commit();
 			break;
@@ -503,8 +423,12 @@ executor_start(QueryDesc *query, int eflags)
 			check_read(gate, query, eflags);
 		else
 			qdb_check_read_outside(query->plannedstmt);
+		if (gate != QDB_GATE_INERT)
+			qdb_check_collations_of_query(query->plannedstmt);
 	}
-	lift_read_only();
+	if (!IsParallelWorker())
+		qdb_refuse_doubtful_read(gate, query->plannedstmt);
+	qdb_lift_read_only();
 	qdb_enforce_route();
 	if (qdb_must_check_indexes(query))
 	{
@@ -694,6 +618,16 @@ qdb_begin_direct_call(QdbGate gate)
 	finish_read(gate, strict, quorum);
 }
 
+/* COPY TO uses no index, so that a table with other collations can still be dumped. */
+static void
+check_table_copy(QdbGate gate, const CopyStmt *copy)
+{
+	if (copy->is_from)
+		qdb_check_collations_of_copy(copy);
+	else
+		qdb_refuse_doubtful_read(gate, NULL);
+}
+
 static bool
 imports_snapshot(const Node *parsetree)
 {
@@ -721,9 +655,9 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 	qdb_check_utility(gate, parsetree);
 	if (qdb_forced_read_only && gate == QDB_GATE_FENCED && begins_transaction(parsetree))
 		qdb_wait_out_recent_fence();
-	lift_read_only();
+	qdb_lift_read_only();
 	qdb_enforce_route();
-	note_choice(parsetree);
+	qdb_note_access_choice(parsetree);
 	qdb_note_begin(parsetree);
 	if (qdb_watches_catalog)
 		wait_before_command(parsetree, context);
@@ -733,6 +667,8 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		qdb_check_lag(gate, NULL);
 	else if (IsA(parsetree, CopyStmt))
 		renewed = begin_copy(gate, context);
+	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt) && ((CopyStmt *) parsetree)->query == NULL)
+		check_table_copy(gate, (CopyStmt *) parsetree);
 
 	/* An expression can read without the executor. */
 	if (classify_command(parsetree) == QDB_IN_CODE_COMMAND)
@@ -781,68 +717,6 @@ process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
 		qdb_finish_command();
 }
 
-static bool
-is_superuser_name(const char *name)
-{
-	HeapTuple	tuple = SearchSysCache1(AUTHNAME, CStringGetDatum(name));
-	bool		super = false;
-
-	if (HeapTupleIsValid(tuple))
-	{
-		super = ((Form_pg_authid) GETSTRUCT(tuple))->rolsuper;
-		ReleaseSysCache(tuple);
-	}
-	return super;
-}
-
-/*
- * New sessions.  A closed node refuses all but superusers, as a server that
- * starts up would: libpq then tries its next host.  A fenced one reports
- * itself read-only, so that target_session_attrs=read-write passes it by.
- * Source "session" wins over every configured value and leaves the reset value
- * alone, which lift_read_only() returns to.  The session has no user yet whose
- * setting it could be.
- */
-static void
-client_authentication(Port *port, int status)
-{
-	QdbGate		gate;
-
-	if (prev_client_authentication)
-		prev_client_authentication(port, status);
-	if (status == STATUS_OK && qdb_shared != NULL && !am_walsender)
-		qdb_wait_for_election();
-	if (status == STATUS_OK && qdb_shared != NULL && qdb_shared->closing)
-		ereport(FATAL,
-				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("this node is restarting as a standby"),
-				 errhint("%s", qdb_primary_hint())));
-	if (status != STATUS_OK)
-		return;
-	logs_in = true;
-	qdb_call_features(after_login, port);
-	if (am_walsender)
-	{
-		qdb_require_walsnd_entry();
-		return;
-	}
-	if (qdb_is_bootstrapping() && !is_superuser_name(port->user_name))
-		qdb_refuse_bootstrapping(FATAL);
-	qdb_await_locales();
-	gate = qdb_check_gate();
-	if (gate == QDB_GATE_CLOSED && !is_superuser_name(port->user_name))
-		ereport(FATAL,
-				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("the new primary is not yet accepting queries"),
-				 errhint("%s", qdb_primary_hint())));
-	if (gate != QDB_GATE_INERT && gate != QDB_GATE_OPEN)
-	{
-		(void) set_config_option_ext("default_transaction_read_only", "on", PGC_USERSET, PGC_S_SESSION,
-									 BOOTSTRAP_SUPERUSERID, GUC_ACTION_SET, true, 0, false);
-		qdb_forced_read_only = true;
-	}
-}
-
 void
 qdb_install_hooks(void)
 {
@@ -850,7 +724,7 @@ qdb_install_hooks(void)
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
 	qdb_wrap_utility(QDB_LAYER_SESSION, process_utility, &prev_process_utility);
-	qdb_wrap_login(QDB_LAYER_SESSION, client_authentication, &prev_client_authentication);
+	qdb_watch_logins();
 	qdb_install_locales();
 	qdb_watch_objects();
 	qdb_watch_handlers();

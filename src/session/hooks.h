@@ -6,6 +6,7 @@
 #include "server/server.h"
 #include "access/xlogdefs.h"
 #include "executor/execdesc.h"
+#include "nodes/parsenodes.h"
 #include "nodes/plannodes.h"
 #include "utils/snapshot.h"
 
@@ -35,6 +36,11 @@ extern void qdb_wait_for_catalog_and_snapshot(TransactionId xmin);
 extern XLogRecPtr qdb_take_answer(TransactionId xmin);
 extern void qdb_check_plan(QueryDesc *query, int eflags);
 
+/* collations.c */
+extern void qdb_check_collations_of_query(const PlannedStmt *plan);
+extern void qdb_check_collations_of_copy(const CopyStmt *copy);
+extern void qdb_check_collations_of_apply(void);
+
 /* commit.c: no signal may end a commit's wait for its quorum. */
 extern void qdb_hold_signals(void);
 extern void qdb_release_signals(void);
@@ -58,7 +64,10 @@ extern void qdb_check_commit(void);
 extern void qdb_check_commit_while_joining(void);
 extern void qdb_check_commit_while_bootstrapping(void);
 extern void qdb_refuse_bootstrapping(int elevel);
+extern bool qdb_fence_is_overdue(void);
+extern bool qdb_outwait_fence(int64 since_us, bool (*is_lifted) (void));
 extern void qdb_wait_out_recent_fence(void);
+extern void qdb_refuse_if_marked(bool writes);
 extern void qdb_wait_for_election(void);
 extern void qdb_check_query(QdbGate gate, const PlannedStmt *plan);
 extern void qdb_check_utility(QdbGate gate, Node *parsetree);
@@ -66,6 +75,11 @@ extern void qdb_enforce_route(void);
 extern void qdb_explain_refusal(QdbGate gate, MemoryContext context);
 pg_noreturn extern void qdb_refuse_write(void);
 pg_noreturn extern void qdb_refuse_closed(void);
+
+/* doubt.c: a plan of NULL stands for a read of user data that has no plan. */
+extern bool qdb_is_user_data(Oid relation);
+extern bool qdb_reads_user_data(const PlannedStmt *plan);
+extern void qdb_refuse_doubtful_read(QdbGate gate, const PlannedStmt *plan);
 
 /* first_snapshot.c */
 extern void qdb_watch_first_snapshot(void);
@@ -83,6 +97,13 @@ extern void qdb_explain_missing_value(Snapshot snapshot, MemoryContext context);
 extern void qdb_watch_lock_waits(void);
 extern void qdb_schedule_lock_checks(bool settings_change);
 
+/* login.c */
+extern void qdb_watch_logins(void);
+extern void qdb_note_login_commit(void);
+extern void qdb_lift_read_only(void);
+extern void qdb_note_access_choice(Node *parsetree);
+extern void qdb_settle_read_only(bool committed);
+
 /* objects.c */
 extern void qdb_watch_objects(void);
 
@@ -94,7 +115,6 @@ extern void qdb_wait_for_session(XLogRecPtr lsn, TransactionId xmin);
 extern bool qdb_snapshot_has_all_replay(void);
 extern QdbGate qdb_wait_for_promotion(QdbGate gate);
 extern void qdb_check_read_outside(const PlannedStmt *plan);
-extern bool qdb_reads_user_data(const PlannedStmt *plan);
 extern void qdb_check_lag(QdbGate gate, const PlannedStmt *plan);
 
 /* When a wait of a read that begins now ends; monotonic us. */

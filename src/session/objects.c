@@ -33,6 +33,15 @@ reads_large_object(Oid function)
 		function == F_LO_OPEN || function == F_LOREAD || function == F_LO_EXPORT;
 }
 
+/* These change a page before the commit can be refused. */
+static bool
+writes_large_object(Oid function)
+{
+	return function == F_LO_CREAT || function == F_LO_CREATE || function == F_LO_FROM_BYTEA || function == F_LO_PUT ||
+		function == F_LO_IMPORT_TEXT || function == F_LO_IMPORT_TEXT_OID || function == F_LOWRITE ||
+		function == F_LO_TRUNCATE || function == F_LO_TRUNCATE64 || function == F_LO_UNLINK;
+}
+
 /* loread() uses the snapshot of its lo_open(). */
 static bool
 begins_direct_read(Oid function)
@@ -56,6 +65,8 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	qdb_enforce_route();
 	if (object_id == F_NEXTVAL)
 		qdb_note_nextval();
+	if (writes_large_object(object_id))
+		qdb_refuse_if_marked(true);
 	if (reads_large_object(object_id))
 	{
 		QdbGate		gate = qdb_wait_for_promotion(qdb_check_gate());
@@ -63,8 +74,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 		if (gate == QDB_GATE_INERT)
 		{
-			if (direct)
-				qdb_check_read_outside(NULL);
+			qdb_check_read_outside(NULL);
 			return;
 		}
 		if (gate == QDB_GATE_CLOSED)
@@ -72,7 +82,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		if (direct)
 			qdb_begin_direct_call(gate);
 		else
+		{
+			qdb_check_lag(gate, NULL);
 			qdb_check_snapshot(gate);
+		}
+		qdb_refuse_doubtful_read(gate, NULL);
 	}
 }
 

@@ -20,8 +20,6 @@
 #include "access/transam.h"
 #include "access/xact.h"
 #include "access/xlogrecovery.h"
-#include "catalog/dependency.h"
-#include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "replication/walsender_private.h"
 #include "server/handlers.h"
@@ -186,23 +184,6 @@ qdb_wait_for_promotion(QdbGate gate)
 	return gate;
 }
 
-/* Does the query read what a user has stored, as opposed to catalogs and our views? */
-bool
-qdb_reads_user_data(const PlannedStmt *plan)
-{
-	ListCell   *cell;
-
-	foreach(cell, plan->relationOids)
-	{
-		Oid			relation = lfirst_oid(cell);
-
-		if (relation >= FirstNormalObjectId &&
-			!OidIsValid(getExtensionOfObject(RelationRelationId, relation)))
-			return true;
-	}
-	return false;
-}
-
 /*
  * A replica that is damaged, or further behind than quantadb.max_replica_lag, answers no
  * query about user data; plan NULL: a COPY.
@@ -228,6 +209,7 @@ qdb_check_lag(QdbGate gate, const PlannedStmt *plan)
 	ereport(qdb_refusal_level(),
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("this replica is too far behind the primary to serve reads"),
+			 lag_bytes < 0 ? errdetail("The lag is unknown, because this node has not heard from a working primary.") :
 			 errdetail("Replay is " INT64_FORMAT " bytes and " INT64_FORMAT " ms behind; quantadb.max_replica_lag is %s, and quantadb.max_read_lag is %s.",
 					   lag_bytes, lag_us < 0 ? -1 : lag_us / 1000,
 					   GetConfigOption("quantadb.max_replica_lag", false, false),

@@ -65,6 +65,9 @@ int			qdb_read_consistency = QDB_READ_EVENTUAL;
 char	   *qdb_min_lsn = NULL;
 void		(*qdb_before_read_setting) (void) = NULL;
 int			qdb_read_timeout_ms = 10000;
+bool		qdb_read_if_fenced = false;
+bool		qdb_check_collations = true;
+bool		qdb_keep_slots_after_loss = false;
 static char *max_replica_lag = NULL;
 static char *max_read_lag = NULL;
 int64		qdb_max_lag_bytes = -1;
@@ -531,6 +534,15 @@ qdb_define_settings(void)
 	DefineCustomEnumVariable("quantadb.read_consistency", "Sets the consistency level for reads in this session.",
 							 NULL, &qdb_read_consistency, QDB_READ_EVENTUAL, consistency_options,
 							 PGC_USERSET, 0, NULL, assign_consistency, NULL);
+	DefineCustomBoolVariable("quantadb.read_if_fenced",
+							 "Lets this session read tables on a primary that may have been replaced.",
+							 NULL, &qdb_read_if_fenced, false, PGC_USERSET, 0, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.check_collations",
+							 "Refuses queries on tables that were sorted with another version of a collation.",
+							 NULL, &qdb_check_collations, true, PGC_SUSET, 0, NULL, NULL, NULL);
+	DefineCustomBoolVariable("quantadb.keep_slots_after_loss",
+							 "Keeps logical replication slots after a recovery or promotion that may have lost commits.",
+							 NULL, &qdb_keep_slots_after_loss, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomStringVariable("quantadb.min_lsn", "Sets the WAL position that reads wait for if quantadb.read_consistency is \"session\".",
 							   NULL, &qdb_min_lsn, "", PGC_USERSET, 0,
 							   check_min_lsn, assign_min_lsn, NULL);

@@ -75,6 +75,9 @@ extern void (*qdb_before_read_setting) (void);	/* these or a lag limit change */
 extern int	qdb_read_timeout_ms;	/* 0: none */
 extern int64 qdb_max_lag_bytes; /* of max_replica_lag and max_read_lag; -1 off */
 extern int64 qdb_max_lag_us;
+extern bool qdb_read_if_fenced; /* per session */
+extern bool qdb_check_collations;	/* likewise */
+extern bool qdb_keep_slots_after_loss;
 
 /*
  * Set only in the server that quantadb-backup recovers: "original", or the

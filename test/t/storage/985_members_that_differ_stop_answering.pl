@@ -12,6 +12,7 @@ await_members($c);
 $c->sql(1, 'CREATE TABLE t AS SELECT generate_series(1, 2) id, 100 balance');
 $c->sql(1, 'CREATE TABLE v AS SELECT generate_series(1, 2) id');
 $c->sql(1, 'VACUUM FREEZE v');
+$c->sql(1, q{SELECT lo_from_bytea(985, 'a'); CREATE TABLE owned (); ALTER EXTENSION plpgsql ADD TABLE owned});
 write_out($c, 1);
 my %file = map { $_ => file_of($c, $_, 't') } $c->all;
 my $map = file_of($c, 3, 'v') . '_vm';
@@ -46,7 +47,8 @@ write_at($map, 0, $old_map);
 $c->sql(1, 'SELECT quantadb_scrub()');
 $c->wait_for(sub { metric($c, 1, 'last_comparison_timestamp_seconds') > 0 }, 120, 'a comparison follows the scrub');
 is(join(' ', grep { -e mark_file($_) } $c->all), '2 3', 'it finds a lost write, and a wrong bit in a visibility map');
-like(answer(2, $_), qr/while it is marked/, "n2 refuses $_") for 'TABLE t', 'COPY t TO STDOUT';
+like(answer(2, $_), qr/while it is marked/, "n2 refuses $_")
+  for 'TABLE t', 'COPY t TO STDOUT', 'TABLE owned', 'SELECT lo_get(985)', 'TABLE pg_largeobject';
 is(($c->http(2, $_))[0], 503, "and fails $_") for '/replica', '/readiness';
 is(answer(2, 'SET quantadb.read_if_marked = on; SELECT count(*) FROM t'), 2, 'a superuser can inspect it');
 ok(has_saved(2, $old), 'its page is saved');
@@ -67,7 +69,8 @@ is(outcome(verify($c, 1)), '0 equal equal equal', 'until they are equal');
 write_at($file{1}, 0, $old);
 $c->sql(1, 'SELECT quantadb_pause()');
 is(outcome(verify($c, 1)), '2 differs* equal equal', 'an older LSN shows that the primary has lost a write');
-like(answer(1, $_), qr/while it is marked/, "it refuses $_") for 'TABLE t', 'UPDATE t SET id = 3', 'VACUUM t';
+like(answer(1, $_), qr/while it is marked/, "it refuses $_")
+  for 'TABLE t', 'UPDATE t SET id = 3', 'VACUUM t', q{BEGIN; SELECT lo_put(985, 0, 'b'); ROLLBACK};
 is(($c->http(1, '/primary'))[0], 503, 'and fails its health check');
 ok(has_saved(1, $old) && has_saved(2, $new) && has_saved(3, $new), 'all copies are saved');
 $c->sql(1, 'SELECT quantadb_resume()');
