@@ -83,6 +83,7 @@ QdbEffects	qdb_effects = {
 	.slots_logged = qdb_slots_logged,
 	.slots_need = qdb_slots_need,
 	.slots_keep = qdb_slots_keep,
+	.slots_lose = qdb_lose_slots_of_copy,
 	.drop_slot_copies = qdb_drop_slot_copies,
 	.drain_routed = qdb_drain_routed,
 	.prepare_carry = qdb_prepare_carry,

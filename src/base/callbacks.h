@@ -169,6 +169,9 @@ typedef struct QdbEffects
 	 */
 	void		(*slots_keep) (const char *old_cluster_id);
 
+	/* A copy has been promoted, and the consumers of its logical slots may be ahead of it. */
+	void		(*slots_lose) (void);
+
 	/* In a backend: drops the copies of the primary's slots, and makes no more. */
 	void		(*drop_slot_copies) (void);
 

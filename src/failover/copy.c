@@ -340,4 +340,7 @@ qdb_end_recovery_of_copy(void)
 		WakeupRecovery();		/* postgres.md 84 */
 		nap();
 	}
+
+	/* The startup process has done this, unless it had no record to replay. */
+	qdb_effects.slots_lose();
 }

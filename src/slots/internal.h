@@ -23,8 +23,10 @@ extern bool qdb_slots_are_announced(void);
  */
 extern XLogRecPtr qdb_publish_slots(bool positions);
 
-/* log.c: for a primary whose wal_level is too low.  The slots are not saved. */
-extern void qdb_invalidate_logical_slots(void);
+/* gaps.c: on a primary.  The first does not save the slots. */
+extern void qdb_invalidate_slots_with_gaps(void);
+extern void qdb_refuse_slot_with_gap(const ReplicationSlot *slot);
+extern void qdb_ask_to_record_losses(int64 now);
 
 /* log.c: when this process should next publish positions that have advanced. */
 extern int64 qdb_positions_due_us;

@@ -203,34 +203,6 @@ collect_gone(QdbSlotList *list)
 	return recreated;
 }
 
-/*
- * A primary with too low a wal_level writes WAL that cannot be decoded.  Invalidate its logical
- * slots, which would otherwise skip those changes silently.
- */
-void
-qdb_invalidate_logical_slots(void)
-{
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		bool		lost;
-
-		SpinLockAcquire(&slot->mutex);
-		lost = slot->in_use && slot->data.database != InvalidOid && !qdb_data_is_lost(&slot->data);
-		if (lost)
-			qdb_data_lose(&slot->data);
-		slot->just_dirtied = slot->dirty = slot->dirty || lost;
-		SpinLockRelease(&slot->mutex);
-		if (lost)
-			ereport(LOG,
-					(errmsg("[replication] invalidating logical replication slot \"%s\" because wal_level on this primary is lower than \"logical\"",
-							NameStr(slot->data.name)),
-					 errhint("Set wal_level to \"logical\" on every node, then drop the slot and create it again.")));
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-}
-
 /* ---- deciding whether a list is due ---- */
 
 /* Has anything changed other than by advancing?  Consumers rely on such a change immediately. */
@@ -466,8 +438,7 @@ qdb_publish_slots(bool positions)
 	XLogRecPtr	end;
 
 	LWLockAcquire(qdb_shared->slots.lock, LW_EXCLUSIVE);
-	if (wal_level < QDB_LEAST_DECODED_LEVEL)
-		qdb_invalidate_logical_slots();
+	qdb_invalidate_slots_with_gaps();
 	while (!write_list_if_due(positions))
 		;
 	end = qdb_shared->slots.end;

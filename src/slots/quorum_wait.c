@@ -236,6 +236,8 @@ decode(LogicalDecodingContext *ctx, XLogRecordBuffer *buf)
 	{
 		if (RecoveryInProgress())
 			refuse_copy(ctx->slot);
+		else
+			qdb_refuse_slot_with_gap(ctx->slot);
 		qdb_await_quorum(buf->endptr);
 	}
 	if (next_rmgrs[rmid]->rm_decode != NULL)

@@ -387,12 +387,9 @@ end_recovery(void)
 		(void) note_failure(context, "drop stale replication slots from", "pg_replslot");
 	}
 	PG_END_TRY();
-	/* Replay has given a copied volume its first logical slot.  A member does this when it writes a list. */
-	if (!qdb_shared->member && wal_level < QDB_LEAST_DECODED_LEVEL && qdb_slot_list_has_logical(&list))
-	{
-		qdb_invalidate_logical_slots();
-		qdb_save_slots();
-	}
+	/* A member invalidates slots when it writes a list. */
+	if (!qdb_shared->member && followed_cluster()[0] != '\0' && qdb_slot_list_has_logical(&list))
+		qdb_lose_slots_of_copy();
 	for (int i = 0; i < max_replication_slots && published && !list.unknown; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];

@@ -27,6 +27,7 @@ extern void qdb_slots_tick(int64 now);
 extern bool qdb_slots_logged(int64 since_us);
 extern XLogRecPtr qdb_slots_need(const char *path);
 extern void qdb_slots_keep(const char *old_cluster_id);
+extern void qdb_lose_slots_of_copy(void);
 extern void qdb_drop_slot_copies(void);
 
 /*

@@ -10,6 +10,7 @@
 
 #include "core/election/membership.h"
 #include "core/election/quorum.h"
+#include "core/state/loss.h"
 #include "fixture.h"
 
 static char why[QDB_REASON_SIZE];
@@ -185,7 +186,9 @@ survivor_begins_alone(void)
 	c.grant.timeline = before.greatest_timeline + 1;
 	APPLY(QDB_STALE);
 	c.grant.timeline = before.greatest_timeline + 10;
+	CHECK(qdb_last_loss(&before) == 0 && qdb_last_loss(&s) == 0);
 	APPLY(QDB_OK);
+	CHECK(s.level >= QDB_LEVEL_LOSSES && qdb_last_loss(&s) == 0x5000);
 }
 
 static QdbResult

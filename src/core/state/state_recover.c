@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "core/region/succession.h"
+#include "core/state/loss.h"
 
 /* The survivor may lack the newest text.  As primary, it publishes the one that it has. */
 static void
@@ -76,6 +77,9 @@ recover_alone(QdbState *state, const QdbRecovery *recovery, const char *reason)
 
 	state->epoch = (state->epoch > recovery->promised ? state->epoch : recovery->promised) + 1;
 	state->epoch_open = true;
+	state->forced_epoch = state->epoch;
+	if (state->level < QDB_LEVEL_LOSSES)
+		state->level = QDB_LEVEL_LOSSES;
 	state->epoch_time_us = recovery->time_us;
 	state->seat_released = false;
 	state->nreports = 0;

@@ -93,6 +93,8 @@ $c->kill_all($_) for @others;
 start_copies($c->all);
 isnt(check_cluster('across a failover', $c->all), $old, 'the copy of the old primary did not create the cluster');
 $c->sql_becomes($_, $slot, $confirmed, "n$_ has the logical slot at its last position") for $c->all;
+is($c->sql($primary, "SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'consumer'"),
+	'lost', 'but invalid, because its consumer may be ahead of the copies');
 
 # ---- one copy among live members ----
 my ($one) = $c->all_but($primary);
