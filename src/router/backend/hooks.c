@@ -452,7 +452,7 @@ authenticated(Port *port, int status)
 	RegisterXactCallback(on_transaction, NULL);
 	qdb_register_last_callback(write_commit_receipt);
 	qdb_watch_changes();
-	qdb_watch_effects();
+	qdb_watch_effects(qdb_await_router);
 	qdb_tell_distributed(after_login);
 	qdb_watch_seed();
 	if (qdb_route_hello->version2)

@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/statements/statements.h"
+#include "router/backend/receipt/receipt.h"
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -39,6 +39,7 @@
 
 static needs_fmgr_hook_type next_needs_call;
 static fmgr_hook_type next_call;
+static void (*await_router) (void);
 
 static bool recorded = false;	/* in the current transaction */
 
@@ -71,7 +72,7 @@ qdb_record_effect(void)
 	qdb_set_pin(QDB_PIN_EXTERNAL_EFFECT, true);
 	qdb_forbid_resend_now();
 	if (!has_durable_receipts())
-		qdb_await_router();
+		await_router();
 }
 
 /* Must not raise an error. */
@@ -322,8 +323,9 @@ qdb_check_utility_effects(const Node *node)
 }
 
 void
-qdb_watch_effects(void)
+qdb_watch_effects(void (*confirm) (void))
 {
+	await_router = confirm;
 	qdb_wrap_function_lookup(QDB_LAYER_ROUTED_SESSION, needs_call, &next_needs_call);
 	qdb_wrap_function_call(QDB_LAYER_ROUTED_SESSION, on_call, &next_call);
 	CacheRegisterSyscacheCallback(FOREIGNTABLEREL, forget_foreign_tables, (Datum) 0);

@@ -35,7 +35,9 @@ extern XLogRecPtr qdb_write_receipt_for_effect(void);
 extern QdbOutcome qdb_find_receipt(const QdbDoubt *doubt, QdbBytes *answer);
 
 /* ---- effects.c ---- */
-extern void qdb_watch_effects(void);
+
+/* The callback returns when the router has processed the notes that were sent. */
+extern void qdb_watch_effects(void (*confirm) (void));
 extern void qdb_check_query_effects(const PlannedStmt *plan);
 extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
