@@ -297,5 +297,6 @@ _PG_init(void)
 	qdb_make_router_shmem();
 	qdb_register_workers();
 	qdb_register_keeper();
+	qdb_protect_blank_host();
 	qdb_call_features(install);
 }

@@ -97,7 +97,7 @@ typedef enum QdbLayer
 	QDB_LAYER_FAILURE_WATCH,
 	QDB_LAYER_FULL_DISK,
 
-	/* Copies a message before a witness marks it. */
+	/* Copies a message before a witness marks it.  The sessions of a witness's host use the second layer too. */
 	QDB_LAYER_REPORT,
 	QDB_LAYER_GUEST,
 

@@ -53,6 +53,9 @@ extern void qdb_find_guest(void);	/* shmem_startup */
  */
 extern void qdb_host_witness(const char *request, int segment_size);
 
+/* ---- blank.c ---- */
+extern void qdb_protect_blank_host(void);	/* _PG_init */
+
 /* ---- config.c ---- */
 
 /*

@@ -32,7 +32,7 @@ sub new_cluster
 sub is_witness { my ($self, $i) = @_; return $i > $self->{last_data_node} }
 sub data_nodes { my ($self) = @_; return grep { !$self->is_witness($_) } $self->all }
 
-# Omits the witnesses: their hosts accept writes to their own databases, so libpq would choose them.
+# Omits the witnesses: a host that has tables accepts writes to them, so libpq would choose it.
 sub conninfo_rw
 {
 	my ($self, $timeout) = @_;

@@ -18,10 +18,10 @@ $c->create_first($_) for 1, 3;
 mkdir $disk;
 QuantaNet::run('mount', '-t', 'tmpfs', '-o', 'size=200m,mode=0700', 'tmpfs', $disk);
 QuantaNet::run('chown', 'postgres:', $disk);
+$c->sql($_, 'CREATE TABLE t (x int)') for 1, 3;
 $c->init(1);
 $c->join_member($_) for 2, 3;
 $c->wait_complete;
-$c->sql($_, 'CREATE TABLE t (x int)') for 1, 3;
 
 my ($free) = QuantaCluster::run_ok(qw(df -B1 --output=avail), $disk) =~ /(\d+)/;
 QuantaNet::run('fallocate', '-l', $free - 65536, "$disk/ballast");
