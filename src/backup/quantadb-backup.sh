@@ -27,6 +27,8 @@ readonly checked_file=quantadb/archive_checked	# the place and timeline for whic
 readonly needed_file=quantadb/backup_needed	# a place that lacks one; the coordinator takes the file as a request
 readonly id_pattern='[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}'
 readonly name_pattern='[A-Za-z0-9_][A-Za-z0-9_.-]*'
+readonly time_pattern='[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{1,2}(:[0-9]{2}(:[0-9]{2}([.,][0-9]+)?)?)?'
+readonly zone_pattern='Z|UTC|GMT|[+-][0-9]{1,2}(:?[0-9]{2})?'	# other names, such as CST, have several meanings
 
 say() { echo "quantadb-backup: $*" >&2; }
 die() { say "$@"; exit 1; }
@@ -130,10 +132,12 @@ disable_timeouts() {	# data directory
 	[ "$(<"$1/PG_VERSION")" -lt 17 ] || PGOPTIONS+=' -c transaction_timeout=0'
 }
 
+print_cluster_id() { [ ! -e "$1/quantadb/identity" ] || sed -n 's/^cluster=//p' "$1/quantadb/identity"; }	# directory
+
 # Points pgBackRest at the server in this directory, and at the repository of its cluster.
 use_member() {	# data directory
-	local id='' lock=()
-	[ ! -e "$1/quantadb/identity" ] || id=$(sed -n 's/^cluster=//p' "$1/quantadb/identity")
+	local id lock=()
+	id=$(print_cluster_id "$1")
 	[[ $id =~ ^$id_pattern$ ]] || die "the server in \"$1\" is not a cluster member, so it has no archive yet"
 	require_prefix
 	if [ -e "$1/$original_file" ] && [ "$(<"$1/$original_file")" = "$prefix/$QUANTADB_CLUSTER_NAME" ]; then
@@ -164,6 +168,17 @@ exclusively() {	# command
 # The host of a witness or router member has a database of its own, which is not the cluster's.  It
 # can have the same settings as the members, because its role is known only after it has started.
 hosts_only_a_guest() { [ -d quantadb_witness ] && [ ! -e quantadb/identity ]; }
+
+# A host without tables has nothing to lose.  src/witness/blank.c has the same test, and keeps such a host read-only.
+skip_wal_of_host() {	# path of the file
+	local files
+	files=$(find -L base pg_tblspc -ignore_readdir_race -type f -name '[0-9]*' -printf '%f\n' | awk '$1 + 0 >= 16384')
+	if [ -n "$files" ]; then
+		say "cannot archive \"$1\": the tables of a witness's or router's host are not part of the cluster"
+		die "give this server an archive_command of its own, or set archive_mode = off"
+	fi
+	say "not archiving \"$1\", because this server only hosts a witness or router member"
+}
 
 # Prints a digest of all that locates the repository.
 describe_place() {
@@ -370,7 +385,8 @@ describe_cluster() {	# name, ID, "again" for the second reading
 		.archive as $archives |
 		(.archive | map(select(.max != null)) | max_by(.database.id)) as $archive |
 		{$path, $written, $files, last_wal: $archive.max, archive: $archive.id,
-		backups: [.backup[] | .database.id as $id | {name: .label, type, stop: .timestamp.stop,
+		systems: [$versions[]?["system-id"]], majors: [$versions[]?.version | tonumber],
+		backups: [.backup[] | .database.id as $id | {name: .label, type, start: .timestamp.start, stop: .timestamp.stop,
 			segment: .archive.stop, lsn: .lsn.stop, wal: ($archives | map(select(.database.id == $id))[0].id),
 			size: .info.size, major: ($versions[] | select(.id == $id).version)}]}' \
 		"$work/info" >>"$work/clusters"
@@ -420,6 +436,41 @@ skip_discarded_backups() {
 	die "no backup leads to timeline $((16#${history:0:8})) of \"$repository\"${target:+ before $target}"
 }
 
+# Writes $work/spans: for each cluster that has stored something, the first and the last time at which it did.
+measure_spans() {
+	local cluster path archive segment
+	: >"$work/spans"
+	while read -r cluster; do
+		read -r path archive segment < <(jq -r '"\(.path) \(.archive) \(.last_wal)"' <<<"$cluster")
+		echo '{}' >"$work/output"
+		[ "$segment" = null ] || list_store "$path/archive/$stanza/$archive/${segment:0:16}" \
+			--filter="^$segment-"
+		jq -c --argjson cluster "$cluster" '[.[].time // empty, ($cluster.backups[] | .start, .stop)] as $times |
+			select($times != []) | $cluster + {first: ($times | min), last: ($times | max)}' \
+			"$work/output" >>"$work/spans"
+	done <"$work/clusters"
+}
+
+# The clusters of a name must be stages of one database.  Each has then ended before the next began, and the next has
+# the same system identifier, or the later major version that pg_upgrade has given it along with a new identifier.
+require_succession() {
+	local rivals
+	[ "$(wc -l <"$work/clusters")" -gt 1 ] || return 0
+	measure_spans
+	rivals=$(jq -rs --argjson chosen "$chosen" '
+		def precedes($next): .last <= $next.first and
+			(any(.systems[]; IN($next.systems[])) or (.majors | max) < ($next.majors | min));
+		. as $all | .[] | select(.path == $chosen.path) as $own |
+		[$all[] | . as $other | select(.path != $own.path and (precedes($own) or ($own | precedes($other)) | not))] |
+		select(. != []) + [$own] | sort_by(.last)[] |
+		"  \(.path)  \(.first | todate) to \(.last | todate)"' "$work/spans")
+	[ -n "$rivals" ] || return 0
+	say "several clusters named \"$source\" are unrelated, or have run at the same time:"
+	while IFS= read -r; do say "$REPLY"; done <<<"$rivals"
+	[ "$command" != verify ] || die "give one of them as the argument of verify"
+	die "set QUANTADB_RESTORE_FROM to one of them"
+}
+
 # Sets repository, backup_name, backup_end, backup_size and last_wal: the backup that ended last, or last before the
 # target time.
 choose_backup() {	# the end of a backup that has turned out to be unreliable
@@ -447,6 +498,7 @@ choose_backup() {	# the end of a backup that has turned out to be unreliable
 		say "the newer cluster $newer archived WAL but completed no backup, so its changes cannot be restored"
 		die "to restore the previous cluster without those changes, set QUANTADB_RESTORE_FROM=$(jq -r .path <<<"$chosen")"
 	fi
+	require_succession
 	skip_discarded_backups
 	repository=$prefix/$(jq -r .path <<<"$chosen")
 	backup_name=$(jq -r .name <<<"$chosen")
@@ -737,14 +789,16 @@ restore_reliable_backup() {
 	done
 }
 
+# Sets target.  The zones of the original, of this machine and of the user can all differ.
+parse_target() {	# time
+	[[ $1 =~ ^$time_pattern\ *($zone_pattern)$ ]] && target=$(date -u -d "$1" '+%F %T.%6N+00') && return
+	say "QUANTADB_RESTORE_TIME must be a time with its offset from UTC, but is \"$1\""
+	die "write \"2026-03-01 12:00:00+00\" for noon in UTC, or \"2026-03-01 12:00:00-05:00\" for noon at UTC-5"
+}
+
 restore() {	# directory
 	local source=${QUANTADB_RESTORE_FROM:-$QUANTADB_CLUSTER_NAME} subscriptions=${QUANTADB_RESTORE_SUBSCRIPTIONS:-disable} target='' fsync=on
-	if [ -n "${QUANTADB_RESTORE_TIME:-}" ]; then
-		if ! [[ $QUANTADB_RESTORE_TIME =~ ^[0-9]{4}-[0-9]{2}-[0-9]{2}[T\ ][0-9] ]] ||
-			! target=$(date -u -d "$QUANTADB_RESTORE_TIME" '+%F %T.%6N+00'); then
-			die "QUANTADB_RESTORE_TIME must be a time such as \"2026-03-01 12:00:00+00\""
-		fi
-	fi
+	[ -z "${QUANTADB_RESTORE_TIME:-}" ] || parse_target "$QUANTADB_RESTORE_TIME"
 	[[ $subscriptions =~ ^(disable|keep)$ ]] || die "QUANTADB_RESTORE_SUBSCRIPTIONS must be \"disable\" or \"keep\""
 	[[ ${PGBACKREST_TABLESPACE_MAP_ALL:-/} == /* ]] || die "PGBACKREST_TABLESPACE_MAP_ALL must be an absolute path"
 	find_server
@@ -866,7 +920,7 @@ pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
 backup) use_member "$PWD"; backup ;;
 pgbackrest-archive)
 	if hosts_only_a_guest; then
-		say "not archiving \"$2\", because this server only hosts a witness or router member"
+		skip_wal_of_host "$2"
 	else
 		use_member "$PWD"
 		exclusively archive "$2"

@@ -38,11 +38,36 @@ guard_room() {
 	kill -USR1 $$
 }
 
+is_on_dm_crypt() {	# a block device's directory in /sys
+	local below
+	! grep -qs ^CRYPT- "$1/dm/uuid" || return 0
+	for below in "$1"/slaves/*; do
+		if [ -e "$below" ] && is_on_dm_crypt "$below"; then return 0; fi
+	done
+	return 1
+}
+
+# Recognizes fscrypt and dm-crypt.  Encryption below the operating system does not show.
+is_encrypted() {	# directory
+	local device
+	device=$(stat -L -c %d "$1")
+	[[ $(lsattr -d "$1/" 2>/dev/null) =~ ^[^\ ]*E ]] ||
+		is_on_dm_crypt "/sys/dev/block/$((device >> 8 & 0xFFF)):$((device & 0xFF | device >> 12 & 0xFFF00))"
+}
+
+# A default must not put the rows of an encrypted member on a plain disk.
+require_equal_protection() {	# directory for the copy
+	if [[ -n $own_id && -z ${QUANTADB_VERIFY_PATH:-} ]] && is_encrypted "$PWD" && ! is_encrypted "$1"; then
+		die "the data directory is encrypted, but \"$1\" is not; set QUANTADB_VERIFY_PATH"
+	fi
+}
+
 # Removes what a killed verification has left.  The server inherits the lock.
 claim_verify_directory() {
 	local path lock
 	path=$(print_verify_directory "${source%/*}")
 	[[ $path == /* && -d ${path%/*}/ ]] || die "QUANTADB_VERIFY_PATH must be the absolute path of a directory"
+	require_equal_protection "${path%/*}"
 	mkdir -p "$path"
 	if [ ! -O "$path" ] || [ -L "$path" ]; then die "\"$path\" is not a directory of this user"; fi
 	exec {lock}<"$path"
@@ -78,7 +103,9 @@ verify() {
 read_environment
 prepare_pgbackrest
 use_running_version
-command=verify source=${1:-$QUANTADB_CLUSTER_NAME}
+# A scheduled verification runs in a member's data directory, and must not vouch for another cluster's backup.
+own_id=$(print_cluster_id .)
+command=verify source=${1:-$QUANTADB_CLUSTER_NAME${own_id:+/$own_id}}
 begin_work
 verify
 outcome=0

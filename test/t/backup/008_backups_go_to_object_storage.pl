@@ -141,7 +141,8 @@ find(sub { $readable++ if -f && QuantaCluster::slurp($_) =~ /a readable row/ }, 
 is($readable, 0, 'and no readable row');
 like(try_restore(PGBACKREST_REPO1_CIPHER_PASS => 'wrong'), qr/^1 .*CIPHER_PASS/s, 'a wrong passphrase is an error');
 like(try_restore(PGBACKREST_REPO1_CIPHER_PASS => '', PGBACKREST_REPO1_CIPHER_TYPE => ''), qr/^1 .*CIPHER_PASS/s, 'and so is a missing one');
-like(try_restore(QUANTADB_RESTORE_TIME => '2999-01-01 00:00:00'), qr/^1 .*recovery failed/s, 'a time after the end of the archive is an error');
+like(try_restore(QUANTADB_RESTORE_TIME => '2999-01-01 00:00Z'),
+	qr/^1 .*recovery failed/s, 'a time after the end of the archive is an error');
 is(QuantaCluster::run_ok('ls', '-A', "$dir/tmp/data"), '', 'which leaves the directory empty');
 
 like(try_restore(QUANTADB_CLUSTER_NAME => 'clone', QUANTADB_RESTORE_FROM => 'shop', QUANTADB_RESTORE_TIME => $time), qr/^0 /, 'a clone is restored');

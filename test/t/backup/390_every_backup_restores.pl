@@ -81,7 +81,8 @@ is_deeply(files_in("$dir/scratch"), [], 'and the scratch directory is empty agai
 like(script([ 'restore', $clone ], %as_clone), qr/^1 .*set PGBACKREST_TABLESPACE_MAP_ALL/s, "a restore does not use the original's tablespace");
 
 $as_clone{PGBACKREST_TABLESPACE_MAP_ALL} = "$dir/moved";
-like(script([ 'restore', $clone ], %as_clone, QUANTADB_RESTORE_TIME => '2999-01-01 00:00'), qr/^1 .*recovery failed/s, 'a restore fails');
+like(script([ 'restore', $clone ], %as_clone, QUANTADB_RESTORE_TIME => '2999-01-01 00:00Z'),
+	qr/^1 .*recovery failed/s, 'a restore fails');
 is_deeply(files_in("$dir/moved", $clone), [], 'and leaves no file in its tablespaces');
 like(script([ 'restore', $clone ], %as_clone), qr/^0 .*ALTER SUBSCRIPTION s SET \(slot_name = 's'\); ALTER SUBSCRIPTION s ENABLE;/s,
 	'so that it can be repeated, and says how to resume the subscription');
