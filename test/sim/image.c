@@ -167,6 +167,18 @@ qdb_last_segment_tick(void)
 }
 
 bool
+qdb_upgrade_archives(void)
+{
+	return false;
+}
+
+bool
+qdb_last_segment_is_archived(bool begins, bool *failed)
+{
+	return true;
+}
+
+bool
 qdb_shutdown_switches_segment(void)
 {
 	return false;

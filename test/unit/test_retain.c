@@ -69,8 +69,28 @@ rejoin_falls_back_to_a_clone(void)
 	CHECK(qdb_ladder_rung(&ladder) == QDB_RUNG_CLONE);
 }
 
+static void
+unarchived_wal_is_kept_while_there_is_room(void)
+{
+	QdbWalRoom	room = {.volume_bytes = 1000,.free_bytes = 101,.min_free_bytes = 10,.max_wal_bytes = 20};
+
+	CHECK(qdb_retain_unarchived(400, 100, 500, &room) == 100);
+	CHECK(qdb_retain_unarchived(400, 450, 500, &room) == 400);
+	CHECK(qdb_retain_unarchived(400, 0, 500, &room) == 400);
+	room.slot_limit = 700;
+	CHECK(qdb_retain_unarchived(400, 100, 500, &room) == 400);
+	CHECK(qdb_retain_unarchived(400, 200, 500, &room) == 200);
+	room.free_bytes = 100;
+	CHECK(qdb_retain_unarchived(400, 200, 500, &room) == 400);
+	room.volume_bytes = 200;
+	CHECK(qdb_retain_unarchived(400, 200, 500, &room) == 200);
+	room.free_bytes = 50;
+	CHECK(qdb_retain_unarchived(400, 200, 500, &room) == 400);
+}
+
 static const Test tests[] = {
 	TEST(wal_is_kept_for_the_slowest),
+	TEST(unarchived_wal_is_kept_while_there_is_room),
 	TEST(rejoin_falls_back_to_a_clone),
 };
 

@@ -141,6 +141,12 @@ extern void qdb_last_segment_tick(void);
 /* Should a primary that is shutting down complete its segment before it releases the seat? */
 extern bool qdb_shutdown_switches_segment(void);
 
+/* Must the primary archive its last WAL before a major upgrade? */
+extern bool qdb_upgrade_archives(void);
+
+/* Called repeatedly once a quorum has that WAL.  Sets *failed if the archiver has given up since the first call. */
+extern bool qdb_last_segment_is_archived(bool begins, bool *failed);
+
 /* Called repeatedly by a primary that is shutting down.  Returns false when waiting is over. */
 extern bool qdb_awaits_archiver(void);
 

@@ -17,7 +17,8 @@
  * release at once; what it has not acknowledged is then thrown away.
  *
  * A major upgrade takes the same steps, with every data node as the target.  Between
- * the fence and the freeze, it lets logical consumers finish (slots/upgrade.c).
+ * the fence and the freeze, it lets logical consumers finish (slots/upgrade.c).  Before
+ * the release, it waits for the archiver, because the new version has none of this WAL.
  *
  * The leader opens the next epoch and the reports decide as always, so a target
  * that does not have the most WAL cannot win (I6), except by force.
@@ -55,6 +56,7 @@
 										 * themselves */
 #define CATCH_UP_US			(2 * 1000 * 1000)
 #define SWITCH_CATCH_UP_US	(5 * 1000 * 1000)	/* with the rest of a segment */
+#define SWITCH_BYTES		(64 * 1024 * 1024)	/* of up to this size */
 #define MAX_SWITCHES		3
 #define STAY_US				(8 * 1000 * 1000)
 #define OTHERS_STOP_US		(5 * 1000 * 1000)
@@ -73,6 +75,7 @@ typedef enum Step
 	STEP_CONSUME,
 	STEP_FREEZE,
 	STEP_CATCH_UP,
+	STEP_ARCHIVE,
 	STEP_RELEASE
 } Step;
 
@@ -291,10 +294,29 @@ try_freeze(void)
 	return (sickness[0] != '\0' || qdb_effects.prepare_carry()) && qdb_freeze_wal(&goal);
 }
 
+static bool
+archives_first(void)
+{
+	return upgrade != 0 && qdb_upgrade_archives();
+}
+
+/* The archive takes only whole segments.  The switch thaws WAL, and does not count against the time of the freeze. */
+static bool
+try_freeze_for_archive(void)
+{
+	if (!try_freeze())
+		return false;
+	if (goal % wal_segment_size == 0)
+		return true;
+	qdb_switch_segment();
+	step_us = qdb_now_us();
+	return try_freeze() && goal % wal_segment_size == 0;
+}
+
 static void
 freeze(bool force)
 {
-	if (try_freeze())
+	if (archives_first() ? try_freeze_for_archive() : try_freeze())
 		go_to(STEP_CATCH_UP);
 	else if (is_late(FREEZE_US))
 	{
@@ -310,19 +332,44 @@ freeze(bool force)
 		qdb_end_writers();
 }
 
+/* Like the wait for consumers, this is limited by the longest pause of the upgrade. */
+static void
+await_archive(void)
+{
+	bool		begins = step != STEP_ARCHIVE;
+	bool		failed;
+
+	if (begins)
+		go_to(STEP_ARCHIVE);
+	if (qdb_last_segment_is_archived(begins, &failed))
+		go_to(STEP_RELEASE);
+	else if (failed)
+	{
+		keep_seat();
+		qdb_abort_upgrade("the primary could not archive its last WAL");
+	}
+}
+
 /* Does who shall have the last WAL have it?  Force does not wait for that long. */
 static void
 catch_up(const QdbMove *move)
 {
 	bool		sick = sickness[0] != '\0';
 	XLogRecPtr	applied;
+	bool		arrived;
+	int64		limit_us = CATCH_UP_US;
 
+	if (archives_first())
+		limit_us = SWITCH_CATCH_UP_US * (int64) Max(wal_segment_size / SWITCH_BYTES, 1);
 	qdb_wake_streamer();
-	if (quorum_has(goal) && (sick || target_flush(move, &applied) >= goal))
+	arrived = quorum_has(goal) && (sick || target_flush(move, &applied) >= goal);
+	if (arrived && archives_first())
+		await_archive();
+	else if (arrived)
 		go_to(STEP_RELEASE);
 	else if (is_late(CATCH_UP_US) && (sick ? !qdb_is_async(qdb_co.state) : move->force))
 		go_to(STEP_RELEASE);
-	else if (is_late(CATCH_UP_US))
+	else if (is_late(limit_us))
 		give_up("the last WAL did not reach the required nodes in time");
 }
 
@@ -403,6 +450,9 @@ take_step(const QdbGrant *grant, const QdbMove *move)
 			break;
 		case STEP_CATCH_UP:
 			catch_up(move);
+			break;
+		case STEP_ARCHIVE:
+			await_archive();
 			break;
 		case STEP_RELEASE:
 			propose_release(grant, sickness[0] != '\0' ? sickness : upgrade != 0 ? "major upgrade" : "switchover");

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * last_segment.c
- *		Get the last commits into the archive when the whole cluster stops.
+ *		Get the last commits into the archive when the whole cluster stops, or is upgraded.
  *
  * The archive takes only whole segments that a quorum has, so the segment must be switched
  * while there still is a quorum.  Whichever node ends the quorum causes that switch: a
@@ -112,6 +112,26 @@ archiver_is_alive(void)
 	pid_t		pid = read_archive().archiver_pid;
 
 	return pid != 0 && kill(pid, 0) == 0;
+}
+
+bool
+qdb_upgrade_archives(void)
+{
+	return is_archiving_primary();
+}
+
+bool
+qdb_last_segment_is_archived(bool begins, bool *failed)
+{
+	static uint32 earlier_failures;
+
+	if (begins)
+	{
+		earlier_failures = read_archive().failures;
+		PgArchWakeup();
+	}
+	*failed = read_archive().failures - earlier_failures >= MAX_FAILURES;
+	return !has_backlog();
 }
 
 bool

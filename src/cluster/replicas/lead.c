@@ -27,17 +27,24 @@ slot_limit(void)
 }
 
 /* Only this process writes the volumes. */
-static void
-read_room(QdbLeadView *view)
+QdbWalRoom
+qdb_wal_room(void)
 {
+	QdbWalRoom	room = {
+		.min_free_bytes = (uint64) qdb_min_free_space_mb * 1024 * 1024,
+		.max_wal_bytes = (uint64) max_wal_size_mb * 1024 * 1024,
+		.slot_limit = slot_limit(),
+	};
+
 	for (int i = 0; i < qdb_vitals->nvolumes; i++)
 	{
 		if (strcmp(qdb_vitals->volumes[i].name, "wal") != 0)
 			continue;
-		view->volume_bytes = qdb_vitals->volumes[i].space.size_bytes;
-		view->free_bytes = qdb_vitals->volumes[i].space.free_bytes;
-		return;
+		room.volume_bytes = qdb_vitals->volumes[i].space.size_bytes;
+		room.free_bytes = qdb_vitals->volumes[i].space.free_bytes;
+		break;
 	}
+	return room;
 }
 
 /* Only a primary has bounds.  They also apply while it is fenced, because a running statement goes on writing. */
@@ -46,11 +53,14 @@ qdb_current_lead(void)
 {
 	static const QdbLead none = {QDB_NO_BOUND, QDB_NO_BOUND, QDB_NO_BOUND, QDB_NO_BOUND};
 	static QdbLead lead;
+	QdbWalRoom	room = qdb_wal_room();
 	QdbLeadView view = {
 		.state = qdb_co.state,
 		.self = qdb_co.self.member,
 		.limit = (uint64) qdb_wal_retention_limit_mb * 1024 * 1024,
-		.slot_limit = slot_limit(),
+		.slot_limit = room.slot_limit,
+		.volume_bytes = room.volume_bytes,
+		.free_bytes = room.free_bytes,
 		.now_us = qdb_co.now_us,
 	};
 
@@ -70,7 +80,6 @@ qdb_current_lead(void)
 		view.streams[view.nstreams++].lsn = stream->flush;
 	}
 	SpinLockRelease(&qdb_shared->mutex);
-	read_room(&view);
 	view.end = qdb_insert_end();
 	qdb_bound_lead(&lead, &view);
 	return &lead;

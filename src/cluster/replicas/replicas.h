@@ -10,6 +10,7 @@
 
 #include "cluster/internal.h"
 #include "core/wal/lead.h"
+#include "core/wal/retain.h"
 
 /* ---- reads.c ---- */
 extern void qdb_reads_turn(void);
@@ -44,6 +45,7 @@ extern XLogRecPtr qdb_keep_for_voters(XLogRecPtr from);
 
 /* ---- lead.c ---- */
 extern const QdbLead *qdb_current_lead(void);
+extern QdbWalRoom qdb_wal_room(void);
 
 /* ---- retention.c ---- */
 extern void qdb_retention_turn(void);

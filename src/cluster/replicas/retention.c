@@ -9,6 +9,7 @@
  * (wal/retain.c).
  *
  * The archive counts as one more member: the next primary archives what this one has not.
+ * No clone can make up for that WAL, so it is kept for as long as the disk has room.
  *
  * A member that this boot has not heard yet may need anything: the slot stays where it
  * is.  Past quantadb.wal_retention_limit it moves on all the same, and the journal says whom
@@ -114,8 +115,8 @@ archive_needs(void)
 }
 
 /*
- * A standby that gives up unarchived WAL must still know of that if it becomes the primary after a restart.  Once is
- * enough, because an older position only overstates the gap.  But a position that the archive has passed would look
+ * A standby must still know of a backlog beyond its limit after a restart, to keep that WAL or to report the gap.  Once
+ * is enough, because an older position only overstates the gap.  But a position that the archive has passed would look
  * like a gap when that WAL is gone.
  */
 static void
@@ -152,7 +153,7 @@ note_archive_gap(void)
 								LSN_FORMAT_ARGS(archive.gap_to)));
 	else if (archive.gap_to != InvalidXLogRecPtr)
 		qdb_note_event("archive_gap", qdb_co.self.name,
-					   psprintf("the archive lacks WAL from %X/%X to %X/%X, which this node does not have; take a new base backup",
+					   psprintf("the archive lacks WAL from %X/%X to %X/%X, of which this node has no valid copy; take a new base backup",
 								LSN_FORMAT_ARGS(archive.gap_from), LSN_FORMAT_ARGS(archive.gap_to)));
 }
 
@@ -209,7 +210,12 @@ qdb_retention_turn(void)
 	if (qdb_is_witness() && qdb_self_member()->role == QDB_ROLE_VOTER)
 		from = qdb_keep_for_voters(from);
 	if (XLogArchivingActive())
+	{
+		QdbWalRoom	room = qdb_wal_room();
+
 		remember_backlog(needs[n], from);
+		from = qdb_retain_unarchived(from, needs[n], qdb_co.wal_end, &room);
+	}
 	for (int i = 0; i < n; i++)
 	{
 		/*

@@ -80,6 +80,12 @@ qdb_archive_has_successor(const QdbState *state, uint64_t epoch, uint64_t quorum
 	return false;
 }
 
+bool
+qdb_archives_for_upgrade(const QdbState *state, uint64_t epoch)
+{
+	return state->upgrade.phase == QDB_UPGRADE_DRAINING && state->upgrade.epoch == epoch;
+}
+
 const QdbGrant *
 qdb_archiving_grant(const QdbState *state, const QdbArchiveView *view)
 {

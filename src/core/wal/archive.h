@@ -10,6 +10,7 @@
  *
  * A primary that is shutting down needs no lease, and may have released its seat: the others
  * may be shutting down too.  It still archives only what a quorum had in its epoch.
+ * Nor does a primary that is fenced for a major upgrade need one, because no successor could archive its WAL.
  *
  *-------------------------------------------------------------------------
  */
@@ -66,6 +67,9 @@ extern bool qdb_archive_asks_history(const QdbState *state, const QdbArchiveFile
 
 /* Is the archive now the business of a primary after that epoch? */
 extern bool qdb_archive_has_successor(const QdbState *state, uint64_t epoch, uint64_t quorum_lsn);
+
+/* Is the primary of that epoch ending its WAL for a major upgrade? */
+extern bool qdb_archives_for_upgrade(const QdbState *state, uint64_t epoch);
 
 /* The grant under which this node may archive, or NULL. */
 extern const QdbGrant *qdb_archiving_grant(const QdbState *state, const QdbArchiveView *view);

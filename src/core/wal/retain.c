@@ -39,6 +39,21 @@ qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit, uint
 	return from < needed ? from : needed;
 }
 
+uint64_t
+qdb_retain_unarchived(uint64_t from, uint64_t archived, uint64_t end, const QdbWalRoom *room)
+{
+	/* WAL that is given up is removed only at the next restartpoint. */
+	uint64_t	reserve = room->min_free_bytes + 2 * room->max_wal_bytes;
+
+	if (archived == 0 || archived >= from || room->free_bytes <= reserve || room->free_bytes <= room->volume_bytes / 10)
+		return from;
+
+	/* PostgreSQL would invalidate the slot, which also holds the WAL of other members. */
+	if (room->slot_limit != 0 && end - archived > room->slot_limit / 2)
+		return from;
+	return archived;
+}
+
 bool
 qdb_last_segment_is_superseded(uint64_t begin, uint64_t end, int age, uint64_t needed, uint64_t segment_size)
 {

@@ -37,6 +37,22 @@ extern uint64_t qdb_needs_to_return(uint64_t needs, uint64_t wal_end, bool has_p
  */
 extern uint64_t qdb_retain_from(const uint64_t *needs, int n, uint64_t end, uint64_t limit, uint64_t needed);
 
+/* The disk of a node's WAL.  Sizes are in bytes. */
+typedef struct QdbWalRoom
+{
+	uint64_t	volume_bytes;	/* 0 if unknown */
+	uint64_t	free_bytes;
+	uint64_t	min_free_bytes; /* quantadb.min_free_space */
+	uint64_t	max_wal_bytes;	/* max_wal_size */
+	uint64_t	slot_limit;		/* PostgreSQL's limit for all slots; 0 if none */
+} QdbWalRoom;
+
+/*
+ * Extends "from" back to the end of the archive (0: not known), because the next primary must archive the rest.  The
+ * primary keeps that WAL until its disk is full, so a standby gives it up in time to take over.
+ */
+extern uint64_t qdb_retain_unarchived(uint64_t from, uint64_t archived, uint64_t end, const QdbWalRoom *room);
+
 /* A standby without a slot can still follow from that many timelines before the current one. */
 #define QDB_KEPT_TIMELINES	2
 

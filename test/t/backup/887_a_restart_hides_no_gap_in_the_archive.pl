@@ -5,7 +5,9 @@ use warnings;
 use QuantaArchive;
 use Test::More;
 
-my $c = QuantaArchive->new("wal_keep_size = 0\nquantadb.wal_retention_limit = 64MB\nmin_wal_size = 2MB\n");
+# With this max_wal_size, no standby has room for WAL that is not archived.
+my $c = QuantaArchive->new(
+	"wal_keep_size = 0\nquantadb.wal_retention_limit = 64MB\nmin_wal_size = 2MB\nmax_wal_size = 1000TB\n");
 
 # Writes until these nodes have removed the segment after the current one.
 sub move_on
