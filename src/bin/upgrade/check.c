@@ -14,6 +14,7 @@
 #include "bin/upgrade/internal.h"
 
 #define WITNESS_DATA	QDB_WITNESS_HOME "/pg_replslot"
+#define ARCHIVER_POLL_MS	200
 
 typedef struct Refusal
 {
@@ -218,6 +219,37 @@ void
 qdb_inspect_cluster(void)
 {
 	refuse_any(live_refusals, lengthof(live_refusals));
+}
+
+/* Returns "" if no segment waits. */
+static char *
+find_unarchived(const char *aggregate)
+{
+	const char *sql = qdb_format("SELECT %s(left(name, 24) COLLATE \"C\") FROM pg_ls_archive_statusdir()"
+								 " WHERE name ~ '^[0-9A-F]{24}[.]ready$' AND NOT pg_is_in_recovery()"
+								 " AND current_setting('archive_command') NOT IN ('', '(disabled)')", aggregate);
+	PGresult   *result = qdb_require_result(qdb_cli_query(QDB_CLI_QUERY_MS, sql, QDB_CLI_END));
+	char	   *segment = qdb_format("%s", PQgetvalue(result, 0, 0));
+
+	PQclear(result);
+	return segment;
+}
+
+void
+qdb_await_archiver(int64_t patience_ms)
+{
+	const char *last = find_unarchived("max");
+	const char *first;
+	int64_t		began = qdb_cli_now_ms();
+
+	while ((first = find_unarchived("min"))[0] != '\0' && strcmp(first, last) <= 0)
+	{
+		qdb_check_interrupt();
+		if (qdb_cli_now_ms() - began > patience_ms)
+			qdb_upgrade_fail("The new version cannot archive the old WAL. See pg_stat_archiver and the server log.",
+							 "cannot upgrade the cluster because WAL segment %s has not been archived", first);
+		qdb_cli_sleep(ARCHIVER_POLL_MS);
+	}
 }
 
 PGresult *

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * findings.c
- *		Show what does not prevent an upgrade, but needs attention after it.
+ *		Show what needs attention after an upgrade, and refuse one that changes a collation.
  *
  *-------------------------------------------------------------------------
  */
@@ -165,13 +165,15 @@ qdb_show_findings(void)
 	}
 	PQclear(databases);
 
-	/* A warning would be read too late.  Both versions of an image share their libraries, so the fix works now. */
+	/* Both versions of an image share their libraries, so the fix works now. */
 	if (changed && qdb_is_in_image())
 		qdb_upgrade_fail("Build the image on the previous image's release of the operating system."
 						 " Or rebuild the indexes and refresh the versions of the collations,"
 						 " which the container's log names.",
 						 "the version of a collation in use differs in this image");
 	if (changed)
-		qdb_cli_say("Indexes that use these collations can return wrong results after the upgrade. Rebuild them with REINDEX,"
-					" and then refresh the versions as described under \"Major upgrades\" in the manual.");
+		qdb_upgrade_fail("Indexes would return wrong results. If the running server reports the same difference, rebuild them"
+						 " and refresh the versions now. Otherwise install a build that uses the same ICU and C library,"
+						 " or see \"Collations\" under \"Major upgrades\" in the manual.",
+						 "the version of a collation in use differs under PostgreSQL %d", qdb_local.target);
 }

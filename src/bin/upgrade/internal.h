@@ -126,6 +126,9 @@ extern PGresult *qdb_query_database(PGconn *connection, const char *sql, const c
 /* Refuse what only a live cluster can show, before the pause. */
 extern void qdb_inspect_cluster(void);
 
+/* On the primary, wait until the WAL that is ready now has been archived, so that the pause is not spent on it. */
+extern void qdb_await_archiver(int64_t patience_ms);
+
 /* Refuse what an upgrade would lose.  Returns the sorted paths of the tables and indexes that keep their files. */
 extern QdbNames qdb_inspect_databases(void);
 
@@ -170,7 +173,7 @@ extern QdbNames qdb_load_environment(void);
 /* Take the warnings and reports of a successful pg_upgrade, before another program runs. */
 extern void qdb_keep_findings(void);
 
-/* Show those, and the collations that have another version in the converted copy. */
+/* Show those, and fail if a collation in use has another version in the converted copy. */
 extern void qdb_show_findings(void);
 
 /* ---- replication.c ---- */

@@ -236,6 +236,7 @@ rehearse(int64_t max_pause_ms)
 	qdb_inspect_cluster();
 	tables = qdb_inspect_databases();
 	qdb_await_consumers(max_pause_ms);
+	qdb_await_archiver(max_pause_ms);
 	qdb_cli_say("Rehearsing the upgrade from PostgreSQL %d to %d on a copy of the catalogs.", qdb_local.major, qdb_local.target);
 	qdb_prepare_new_cluster();
 	checkpoint();
@@ -289,6 +290,7 @@ await_freeze(int64_t max_pause_ms)
 			qdb_inspect_cluster();
 			(void) qdb_inspect_databases();
 			qdb_await_consumers(max_pause_ms);
+			qdb_await_archiver(max_pause_ms);
 			checkpoint();
 			(void) request(REQUEST_MS, qdb_format("SELECT quantadb_upgrade_start(%lld::bigint)", attempt));
 		}

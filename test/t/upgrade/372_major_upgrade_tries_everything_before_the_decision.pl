@@ -1,5 +1,6 @@
 # One node.  A command or a configuration that does not work refuses or aborts the upgrade, and a command
 # that fails only after the decision does not stop it.  The rehearsal shows what needs attention afterward.
+# A failing archive and a changed collation also prevent the upgrade.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -12,6 +13,7 @@ my $c = QuantaCluster->new(n => 1);
 my $dir = $c->{dir};
 my $data = $c->node(1)->{data};
 $c->{conf} = qq{quantadb.backup_command = 'echo \$(cat PG_VERSION) \$PGSTANZA >>$dir/backups'\nquantadb.backup_interval = 1d\n};
+$c->{conf} .= "archive_mode = on\narchive_command = 'test ! -e $dir/away && cp %p $dir/archived.%f'\n";
 $c->node(1)->{env} = ['PGSTANZA=shop'];
 $c->create_first(1, initdb => ['--wal-segsize=1']);
 $c->init(1);
@@ -37,7 +39,16 @@ like(with_commands($stop, 'A=1 sudo systemctl start pg-%v && true', '--check'),
 
 # ---- failures in the pause ----
 # The program skips its rehearsal if the cluster is already frozen.
-my $attempt = 0;
+my $attempt = 1;
+
+QuantaCluster::append_file("$dir/away", '');
+$c->sql(1, "SELECT quantadb_upgrade_ready($attempt, 18, 900000)");
+$c->sql_try(1, "SELECT quantadb_upgrade_start($attempt)");
+$c->sql_becomes(1, 'SELECT phase, reason FROM quantadb_upgrade',
+	'aborted|the primary could not archive its last WAL', 'a failure of the archiver aborts the upgrade');
+like(join(' ', upgrade($c, 1, [qw(--check --max-pause 1)])),
+	qr/^2 .*segment \w+ has not been archived/s, 'and then the rehearsal refuses it');
+unlink "$dir/away" or die "could not remove the mark: $!";
 
 sub aborted
 {
@@ -74,19 +85,28 @@ $c->sql(1, q{CREATE EXTENSION amcheck VERSION '1.1';
 	CREATE COLLATION "it's" (provider = icu, locale = 'en', version = '0.2'); CREATE TABLE names (name text COLLATE "it's");
 	CREATE COLLATION unused (provider = icu, locale = 'en', version = '0.3')});
 
+my $refusal = join ' ', upgrade($c, 1);
+like($refusal, qr/^2 .*a collation in use differs/s, 'a changed collation prevents the upgrade');
+like($refusal, qr/collation "it's" of database "postgres" has version 0\.2, but PostgreSQL 18 provides version \d/,
+	'it names a collation that changes');
+unlike($refusal, qr/unused/, 'but only if that is in use');
+SKIP:
+{
+	skip 'no sources of locales', 1 if !$has_locale;
+	like($refusal, qr/default collation of database "shop" has version 0\.1, but/,
+		'it can use a locale that the member has built');
+}
+$c->sql(1, 'DROP TABLE names');
+$c->sql(1, 'ALTER DATABASE shop REFRESH COLLATION VERSION') if $has_locale;
+
 my $said = with_commands("mkdir '$dir/once' && $stop", "$start # %v");
 like($said, qr/^1 .*is decided.*the stop command failed.*This node runs PostgreSQL 18.*started with pg_ctl/s, 'pg_ctl replaces commands that fail later');
 my ($rehearsal) = $said =~ /(.*)The rehearsal succeeded/s;
 like($rehearsal, qr/pg_upgrade: .*extensions that should be updated.*ALTER EXTENSION "?amcheck"? UPDATE/s, 'the rehearsal shows the notices of pg_upgrade');
 ok(-s "$data/quantadb/pg_upgrade_output.d/update_extensions.sql", 'and keeps its reports');
-like($rehearsal, qr/collation "it's" of database "postgres" has version 0\.2, but PostgreSQL 18 provides version \d/, 'it names a collation that changes');
-unlike($rehearsal, qr/unused/, 'but only if that is in use');
-SKIP:
-{
-	skip 'no sources of locales', 1 if !$has_locale;
-	like($rehearsal, qr/default collation of database "shop" has version 0\.1, but/, 'it can use a locale that the member has built');
-}
 $c->wait_for(sub { $c->write_ok(1) }, 60, 'the new version accepts writes');
 $c->becomes(sub { (split /\n/, QuantaCluster::slurp("$dir/backups"))[-1] },
 	'18 shop', 'a backup is due at once, and has the environment of the old server');
+my $end = $c->sql(1, q{SELECT substr(pg_walfile_name(end_lsn - 1), 9), end_timeline FROM quantadb_get_upgrade()});
+ok(-e sprintf('%s/archived.%08X%s', $dir, reverse split /\|/, $end), 'the last WAL of the old version is archived');
 done_testing();

@@ -30,7 +30,8 @@ SQL
 
 my ($code, $output) = upgrade($c, 1, ['--check']);
 is(planted_calls($c), '', 'the rehearsal runs nothing that was planted');
-like("$code $output", qr/^0 .*collation "odd" of database "postgres" has version 1.*, but/s, 'and names the collation');
+like("$code $output", qr/^2 .*collation "odd" of database "postgres" has version 1.*, but/s, 'and names the collation');
+$c->sql(1, 'DROP TABLE public.names');
 ($code, $output) = upgrade($c, 1);
 is(planted_calls($c), '', 'nor does the upgrade');
 like("$code $output", qr/^0 .*This node runs PostgreSQL \d+, as the primary/s, 'which completes');
