@@ -261,6 +261,8 @@ ask_member() {	# query
 		--dbname="${PGBACKREST_PG1_DATABASE:-postgres}"
 }
 
+describe_restore_request() { echo "${QUANTADB_RESTORE_FROM:-}@${QUANTADB_RESTORE_TIME:-}"; }
+
 backup() {
 	local info last_full libraries history type=incr path exclude=()
 	remove_abandoned_copy
@@ -281,7 +283,8 @@ backup() {
 	[ ! -e lost+found ] || exclude+=(--exclude=lost+found)
 	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
 	libraries=$(ask_member 'SHOW shared_preload_libraries')
-	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${exclude[@]}" backup
+	backrest --type=$type --annotation="shared_preload_libraries=$libraries" \
+		--annotation="restore_request=$(describe_restore_request)" "${exclude[@]}" backup
 	# The timeline may have begun while WAL went elsewhere, and a seed that lacks its history would be cloned.
 	history=$(ask_member "SELECT upper(lpad(to_hex(timeline_id), 8, '0')) || '.history' FROM pg_control_checkpoint()")
 	[[ ! -e pg_wal/$history || -e pg_wal/archive_status/$history.ready ]] || backrest archive-push "pg_wal/$history"
@@ -796,6 +799,26 @@ parse_target() {	# time
 	die "write \"2026-03-01 12:00:00+00\" for noon in UTC, or \"2026-03-01 12:00:00-05:00\" for noon at UTC-5"
 }
 
+# A container keeps its variables, but they ask for one restore.  The backups of its result record them.
+drop_fulfilled_request() {
+	local from=${source%/*} path name recorded=
+	source=$QUANTADB_CLUSTER_NAME describe_clusters
+	if read -r path name < <(jq -rs '[.[] | . + .backups[]] | max_by(.stop) // empty | "\(.path) \(.name)"' \
+		"$work/clusters"); then
+		repository=$prefix/$path
+		ask_store --stanza=$stanza --set="$name" --output=json info || die "could not read repository \"$repository\""
+		recorded=$(jq -r '.[].backup[].annotation.restore_request // empty' "$work/output")
+	fi
+	if [ "$recorded" != "$(describe_restore_request)" ]; then
+		# Without a record, whatever is stored under another name than the original's is the clone's.
+		[[ -z $recorded && $from != "$QUANTADB_CLUSTER_NAME" ]] || return 0
+		[ "$(jq -s 'any(.files > 0 or .backups != [])' "$work/clusters")" != false ] || return 0
+	fi
+	say "ignoring QUANTADB_RESTORE_FROM and QUANTADB_RESTORE_TIME, because their result has an archive of its own"
+	unset QUANTADB_RESTORE_FROM QUANTADB_RESTORE_TIME
+	source=$QUANTADB_CLUSTER_NAME target=
+}
+
 restore() {	# directory
 	local source=${QUANTADB_RESTORE_FROM:-$QUANTADB_CLUSTER_NAME} subscriptions=${QUANTADB_RESTORE_SUBSCRIPTIONS:-disable} target='' fsync=on
 	[ -z "${QUANTADB_RESTORE_TIME:-}" ] || parse_target "$QUANTADB_RESTORE_TIME"
@@ -803,6 +826,7 @@ restore() {	# directory
 	[[ ${PGBACKREST_TABLESPACE_MAP_ALL:-/} == /* ]] || die "PGBACKREST_TABLESPACE_MAP_ALL must be an absolute path"
 	find_server
 	use_directory "$1"
+	[[ ${QUANTADB_BACKUP:-} != on || -z ${QUANTADB_RESTORE_FROM:-}$target ]] || drop_fulfilled_request
 	choose_backup
 	restore_reliable_backup
 	if [ "${source%/*}" != "$QUANTADB_CLUSTER_NAME" ]; then
