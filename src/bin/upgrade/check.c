@@ -54,7 +54,7 @@ static const Refusal live_refusals[] = {
 	"Only the slots that the primary copies to all members are kept. Drop the slot, and create it again afterward."},
 	{"SELECT node FROM quantadb_differences WHERE setting = 'data_checksums' AND value = 'off'",
 		"data checksums on some nodes, but not on node",
-	"Stop one node at a time and run pg_checksums, until data checksums are enabled on all nodes or on none."},
+	"Run \"quantadb checksums\", or stop one node at a time and run pg_checksums, until all nodes have them."},
 };
 
 /* On the host of a witness, make the witness's data directory the working directory. */
