@@ -14,7 +14,9 @@
 #include <limits.h>
 
 #include "miscadmin.h"
+#include "storage/fd.h"
 
+#include "base/datadir/file.h"
 #include "bootstrap/internal.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"
@@ -92,11 +94,24 @@ continue_forming(void)
 	}
 }
 
+/* This covers the founder, and a member that was given the file by mistake. */
+static void
+use_up_permission(void)
+{
+	static bool done = false;
+
+	if (!done && qdb_file_exists(QDB_CREATE_SIGNAL_FILE))
+		(void) durable_unlink(QDB_CREATE_SIGNAL_FILE, LOG);
+	done = true;
+}
+
 static int
 poll_bootstrap(void)
 {
 	static int64 next_start_us = 0;
 
+	if (qdb_shared->member)
+		use_up_permission();
 	if (!qdb_awaits_cluster())
 	{
 		if (qdb_shared->member && qdb_co.raft != NULL && qdb_co.state->nmembers > 0 && qdb_check_forming(qdb_co.state))
@@ -124,4 +139,5 @@ const QdbFeature qdb_bootstrap_feature = {
 	.shmem_startup = qdb_bootstrap_shmem_startup,
 	.coordinator = &part,
 	.routes = qdb_bootstrap_routes,
+	.knows_joiner = qdb_is_status_token,
 };

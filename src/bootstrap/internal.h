@@ -17,11 +17,19 @@
 
 #define QDB_JOIN_AS_NONE	(-1)
 
+/* quantadb.stop_if_blank */
+typedef enum QdbStopIfBlank
+{
+	QDB_STOP_OFF,
+	QDB_STOP_IF_PERMITTED,
+	QDB_STOP_ALWAYS
+} QdbStopIfBlank;
+
 extern char *qdb_cluster_name;
 extern char *qdb_secret_file;
 extern int	qdb_found;			/* QdbFoundPolicy */
 extern int	qdb_join_as;		/* a QdbRole, or QDB_JOIN_AS_NONE */
-extern bool qdb_stop_if_blank;
+extern int	qdb_stop_if_blank;	/* QdbStopIfBlank */
 extern bool qdb_stop_to_seed;
 extern int	qdb_forget_after_s; /* 0: never */
 
@@ -93,6 +101,10 @@ extern bool qdb_read_bootstrap_keys(QdbBootstrapKeys *keys, char *why);
  * a request.
  */
 extern void qdb_sign_bootstrap_message(const uint8 *key, const uint8 *request_mac, uint8 *message, size_t length);
+
+/* A token that lets a server read /cluster/status before it asks for a join token.  It does not let it join. */
+extern void qdb_derive_status_token(const uint8 *key, QdbTokenText *token);
+extern bool qdb_is_status_token(const QdbTokenText *token);
 
 /* Check a message whose length includes the HMAC. */
 extern bool qdb_verify_bootstrap_message(const uint8 *key, const uint8 *request_mac, const uint8 *message, size_t length);

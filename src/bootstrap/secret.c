@@ -137,3 +137,33 @@ qdb_derive_join_token(const uint8 *key, const QdbBootstrapRequest *request, QdbT
 	if (request->role == QDB_ROLE_WITNESS || request->role == QDB_ROLE_ROUTER)
 		token->id <<= 1;		/* see qdb_is_witness_token */
 }
+
+void
+qdb_derive_status_token(const uint8 *key, QdbTokenText *token)
+{
+	uint8		mac[QDB_MAC_SIZE];
+
+	qdb_mac(key, "S", 1, mac);
+	memcpy(token->secret, mac, QDB_SECRET_SIZE);
+	token->join = true;
+	token->id = 1;
+}
+
+bool
+qdb_is_status_token(const QdbTokenText *token)
+{
+	QdbBootstrapKeys keys;
+	char		why[QDB_REASON_SIZE];
+	bool		found = false;
+
+	if (!qdb_read_bootstrap_keys(&keys, why))
+		return false;
+	for (int i = 0; i < keys.n; i++)
+	{
+		QdbTokenText own;
+
+		qdb_derive_status_token(keys.keys[i], &own);
+		found |= qdb_same_bytes(own.secret, token->secret, QDB_SECRET_SIZE);
+	}
+	return found;
+}

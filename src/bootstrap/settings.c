@@ -18,7 +18,7 @@ char	   *qdb_secret_file = NULL;
 int			qdb_found = QDB_FOUND_AUTO;
 int			qdb_join_as = QDB_ROLE_REPLICA;
 int			qdb_forget_after_s = SECS_PER_HOUR;
-bool		qdb_stop_if_blank = false;
+int			qdb_stop_if_blank = QDB_STOP_OFF;
 bool		qdb_stop_to_seed = false;
 bool		qdb_advertise_host_configured = false;
 
@@ -35,6 +35,19 @@ static const struct config_enum_entry join_as_options[] = {
 	{"replica", QDB_ROLE_REPLICA, false},
 	{"router", QDB_ROLE_ROUTER, false},
 	{"none", QDB_JOIN_AS_NONE, false},
+	{NULL, 0, false}
+};
+
+static const struct config_enum_entry stop_options[] = {
+	{"off", QDB_STOP_OFF, false},
+	{"on", QDB_STOP_IF_PERMITTED, false},
+	{"always", QDB_STOP_ALWAYS, false},
+	{"false", QDB_STOP_OFF, true},
+	{"true", QDB_STOP_IF_PERMITTED, true},
+	{"no", QDB_STOP_OFF, true},
+	{"yes", QDB_STOP_IF_PERMITTED, true},
+	{"0", QDB_STOP_OFF, true},
+	{"1", QDB_STOP_IF_PERMITTED, true},
 	{NULL, 0, false}
 };
 
@@ -107,9 +120,10 @@ qdb_define_bootstrap_settings(void)
 	DefineCustomIntVariable("quantadb.forget_after", "Sets the time after which an unreachable member that is not in quantadb.voters is removed.",
 							"0 disables the removal.", &qdb_forget_after_s, SECS_PER_HOUR, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
-	DefineCustomBoolVariable("quantadb.stop_if_blank", "Shuts the server down instead of creating a cluster without data.",
+	DefineCustomEnumVariable("quantadb.stop_if_blank",
+							 "Shuts the server down instead of creating a cluster without data.",
 							 "This lets a start script restore a backup or load the initial data on exactly one server.",
-							 &qdb_stop_if_blank, false, PGC_SIGHUP, 0, NULL, NULL, NULL);
+							 &qdb_stop_if_blank, QDB_STOP_OFF, stop_options, PGC_SIGHUP, 0, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.stop_to_seed", "Shuts a blank server down instead of cloning a member.",
 							 "This lets a start script restore a backup of the cluster as a standby.",
 							 &qdb_stop_to_seed, false, PGC_SIGHUP, 0, NULL, NULL, NULL);

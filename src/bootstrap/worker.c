@@ -23,6 +23,7 @@
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
+#include "storage/fd.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
@@ -38,6 +39,7 @@
 
 #define ALL_BLANK_FILE		"quantadb.all_blank"
 #define SEED_FROM_FILE		"quantadb.seed_from"
+#define STOP_REASON			"all listed servers are blank; shutting down because quantadb.stop_if_blank is set"
 
 #define QUICK_PAUSE_MS		100
 #define QUICK_PERIOD_US		(30 * INT64CONST(1000000))
@@ -108,7 +110,22 @@ inspect_directory(const QdbVoters *voters)
 		contents.kind = QDB_DIRECTORY_DATA;
 		(void) qdb_read_seed(contents.cluster_id);
 	}
+	contents.permits = contents.kind == QDB_DIRECTORY_BLANK && qdb_file_exists(QDB_CREATE_SIGNAL_FILE);
 	qdb_publish_directory(&contents);
+}
+
+/* A server that has seen a cluster must not replace it later, even if it never manages to join. */
+static void
+use_up_permission(const QdbSurvey *survey)
+{
+	for (uint32 i = 0; i < survey->voters.n; i++)
+	{
+		const QdbDirectory *other = &survey->directories[i];
+
+		if (other->kind == QDB_DIRECTORY_MEMBER && other->cluster_id[0] != '\0' &&
+			qdb_file_exists(QDB_CREATE_SIGNAL_FILE))
+			durable_unlink(QDB_CREATE_SIGNAL_FILE, ERROR);
+	}
 }
 
 /* Add to the plan's reason why a server did not answer.  A wrong secret or name matters more than silence. */
@@ -151,18 +168,15 @@ commit_and_begin(void)
 static void
 create_cluster(QdbSurvey *survey, QdbBootstrapPlan *plan)
 {
-	if (plan->all_blank && qdb_stop_if_blank)
-	{
-		stop_for_data(ALL_BLANK_FILE, "",
-					  "all listed servers are blank; shutting down because quantadb.stop_if_blank is on");
-		return;
-	}
 	if (RecoveryInProgress() && survey->self.kind != QDB_DIRECTORY_COPY)
 	{
 		report_waiting("this server has the data for the new cluster, but is in recovery; promote it when recovery is complete");
 		return;
 	}
-	qdb_require_ready();
+	if (survey->self.kind == QDB_DIRECTORY_COPY)
+		qdb_require_ready();
+	else
+		qdb_check_creation();
 	if (!pg_strong_random(&plan->round.founder, sizeof(plan->round.founder)))
 		elog(ERROR, "could not generate a random number");
 	qdb_ask_promises(survey, &plan->round);
@@ -233,6 +247,7 @@ join_cluster(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 	Jsonb	   *status;
 
 	check_last_clone();
+	qdb_derive_status_token(survey->key, &token);
 	memcpy(token.ca_hash, survey->answers[plan->through].ca_hash, sizeof(token.ca_hash));
 	status = qdb_check_join(address, &token, guest, role == QDB_ROLE_ROUTER);
 
@@ -282,10 +297,15 @@ attempt(void)
 	if (survey->self.kind == QDB_DIRECTORY_MEMBER)
 		return;					/* by a call of quantadb_join() */
 	qdb_ask_descriptions(survey);
+	use_up_permission(survey);
 	qdb_plan_bootstrap(&survey->voters, &survey->self, survey->directories, &plan);
 	if (plan.own_entry >= 0 && !survey->self.address_configured &&
 		strcmp(survey->self.address.host, survey->voters.entries[plan.own_entry].address.host) != 0)
 		qdb_store_listed_host(survey->voters.entries[plan.own_entry].address.host);
+	else if (plan.all_blank && plan.step == QDB_BOOTSTRAP_FOUND && qdb_stop_if_blank != QDB_STOP_OFF)
+		stop_for_data(ALL_BLANK_FILE, "permitted\n", STOP_REASON);
+	else if (plan.all_blank && qdb_stop_if_blank == QDB_STOP_ALWAYS)
+		stop_for_data(ALL_BLANK_FILE, "", STOP_REASON);
 	else if (plan.step == QDB_BOOTSTRAP_FOUND)
 		create_cluster(survey, &plan);
 	else if (plan.step == QDB_BOOTSTRAP_JOIN && plan.own_entry < 0 && qdb_join_as == QDB_JOIN_AS_NONE)

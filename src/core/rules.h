@@ -94,6 +94,7 @@ typedef enum QdbRule
 								 * just a majority */
 	QDB_RULE_MEMBER_VETO,		/* I17: a member makes no promise */
 	QDB_RULE_DATA_VETO,			/* I17: a server with data is not overwritten */
+	QDB_RULE_PERMISSION,		/* I17: no empty cluster without a permission */
 	QDB_RULE_LAST_ROUND,		/* I17: no creation under a superseded round */
 	QDB_RULE_FORMING,			/* I17: no writes while the cluster is forming */
 	QDB_RULE_EVERY_VOTER,		/* I17: it is forming until every listed

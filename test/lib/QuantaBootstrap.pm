@@ -9,13 +9,15 @@ use IPC::Run;
 use Test::More;
 use parent 'QuantaCluster';
 
-# voters: the numbers of the listed nodes, such as [1, 2, '3/witness'].
+# voters: the numbers of the listed nodes, such as [1, 2, '3/witness'].  The first of them gets the permission to
+# create the cluster when it starts for the first time, unless "unpermitted" is set.
 sub new
 {
 	my ($class, %args) = @_;
 	my $self = $class->SUPER::new(%args);
 	my $list = join(', ', map { s/^(\d+)/$self->entry($1)/er } @{ $args{voters} });
 	$self->set_secret($self->secret . "\n");
+	$self->{to_permit}{ $args{voters}[0] } = !$args{unpermitted};
 	$self->{conf_of} = sub {
 		my ($i) = @_;
 		return '' if $self->{unlisted};
@@ -23,6 +25,22 @@ sub new
 		  . "quantadb.secret_file = '$self->{dir}/secret'\n" . ($self->node($i)->{extra} // '') . "\n";
 	};
 	return $self;
+}
+
+sub permit
+{
+	my ($self, $i) = @_;
+	my $data = $self->node($i)->{data};
+	QuantaCluster::run_ok(@{ $self->node($i)->{enter} }, qw(sh -c),
+		'mkdir -p "$0" && touch "$0/create_cluster.signal"', $data);
+	return;
+}
+
+sub start
+{
+	my ($self, $i) = @_;
+	$self->permit($i) if delete $self->{to_permit}{$i};
+	return $self->SUPER::start($i);
 }
 
 sub secret { return '0123456789abcdef0123456789abcdef' }
@@ -101,6 +119,7 @@ sub start_container
 		chmod 0700, $copy;
 	}
 	$self->configure_container($i);
+	$self->permit($i) if delete $self->{to_permit}{$i};
 	QuantaCluster::run_ok(qw(chown -R postgres:), $root) if $> == 0;
 	%variables = (PGDATA => $node->{data}, POSTGRES_HOST_AUTH_METHOD => 'trust', POSTGRES_INITDB_ARGS => '--locale=C',
 		%variables, PATH => "$root/bin:" . ($variables{PATH} // "$ENV{PG_BINDIR}:$ENV{PATH}"));

@@ -4,16 +4,18 @@
  *
  * Three names are listed.  Any server that is not a member may try to create the cluster at any
  * time, which covers every choice of a founder.  A request can be lost or delayed.
+ * With ALL_LOST, it needs the permission on the last server's disk, which is used up when that server joins.
  * A member that sees enough votes records in the replicated state that its cluster has formed.
  * From then on every member may acknowledge writes, whatever it sees of the votes.
  *
  * Faults:
  *	TWIN			the first name leads to two servers, each with its own disk
  *	LOST			one disk of the first two names is emptied
+ *	ALL_LOST		all disks are emptied at once, after a write
  *	DATA			the last server has data
  *
  * Rules that can be removed:
- *	MAJORITY_PROMISES, NO_MEMBER_VETO, NO_DATA_VETO, NO_ROUNDS, NO_FORMING, MAJORITY_VOTES
+ *	MAJORITY_PROMISES, NO_MEMBER_VETO, NO_DATA_VETO, NO_ROUNDS, NO_FORMING, MAJORITY_VOTES, NO_PERMISSION
  */
 #define NAMES		3
 #define ROUNDS		3
@@ -56,6 +58,12 @@
 #define KEEPS(s)	HAS_DATA(s)
 #endif
 
+#if defined(NO_PERMISSION) || !defined(ALL_LOST)
+#define PERMITTED	true
+#else
+#define PERMITTED	(permission && member[2] == 0)
+#endif
+
 /* A cluster is identified by the round that created it. */
 byte promised[SERVERS];
 byte member[SERVERS];
@@ -65,6 +73,7 @@ byte rounds;
 byte created;
 byte writable;					/* the cluster that has acknowledged a write */
 bool lost;
+bool permission = true;
 
 inline ask(s)
 {
@@ -87,7 +96,7 @@ active [SERVERS] proctype server()
 
 end:
 	do
-	:: atomic { member[self] == 0 && rounds < ROUNDS -> rounds++; round = rounds };
+	:: atomic { member[self] == 0 && rounds < ROUNDS && PERMITTED -> rounds++; round = rounds };
 		atomic {
 			if
 			:: ask(0)
@@ -108,7 +117,7 @@ end:
 				member[self] = round;
 				votes[round] = 1 << NAME(self);
 				created++;
-#if !defined(TWIN) && !defined(LOST)
+#if !defined(TWIN) && !defined(LOST) && !defined(ALL_LOST)
 				assert(created == 1)
 #endif
 			:: else
@@ -139,3 +148,17 @@ end:
 #endif
 	od
 }
+
+#ifdef ALL_LOST
+active proctype disaster()
+{
+	byte s;
+
+end:
+	atomic {
+		writable != 0 ->
+		for (s : 0 .. SERVERS - 1) { member[s] = 0; promised[s] = 0 };
+		permission = false
+	}
+}
+#endif

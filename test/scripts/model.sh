@@ -51,6 +51,8 @@ model=founding
 run "founding" holds ""
 run "founding_from_data" holds "-DDATA"
 exhaustive "founding_with_a_twin_and_a_lost_disk" holds "-DTWIN -DLOST"
+run "founding_after_the_loss_of_all_disks" holds "-DALL_LOST"
+run "founding_without_a_permission" violated "-DALL_LOST -DNO_PERMISSION"
 run "a_majority_of_promises" violated "-DMAJORITY_PROMISES"
 run "a_member_promises" violated "-DNO_MEMBER_VETO"
 run "data_is_overwritten" violated "-DDATA -DNO_DATA_VETO"

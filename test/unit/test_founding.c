@@ -40,7 +40,7 @@ typedef struct Server
 	QdbBootstrapPlan plan;
 } Server;
 
-/* The last name always keeps its disk, and leads to one server. */
+/* The last name leads to one server, which keeps its disk until all are lost. */
 static struct
 {
 	uint64_t	random;
@@ -51,6 +51,8 @@ static struct
 	bool		faults;
 	bool		may_lose;
 	bool		may_restore;
+	bool		permitted;		/* someone has asked for a cluster since all
+								 * disks were empty */
 	int			nclusters;
 	uint32_t	votes[MAX_CLUSTERS + 1];	/* one bit for each name */
 	bool		formed[MAX_CLUSTERS + 1];
@@ -92,6 +94,7 @@ become_member(Server *server, int cluster, const QdbRound *round)
 	server->directory.kind = QDB_DIRECTORY_MEMBER;
 	server->directory.promised = *round;
 	server->directory.admits = true;
+	server->directory.permits = false;
 	snprintf(server->directory.cluster_id, QDB_CLUSTER_ID_SIZE, "%d", cluster);
 	world.votes[cluster] |= 1U << server->name;
 }
@@ -119,6 +122,8 @@ create_cluster(Server *server)
 		return;
 	if (world.nclusters > 0 && !world.may_lose && world.nservers == world.nnames)
 		world.violation = "a second cluster was created";
+	if (!world.permitted && server->directory.kind == QDB_DIRECTORY_BLANK)
+		world.violation = "an empty cluster replaced a lost one";
 	become_member(server, ++world.nclusters, &server->plan.round);
 }
 
@@ -223,6 +228,17 @@ set_up(uint64_t seed)
 		world.servers[i].up = true;
 		empty_disk(&world.servers[i]);
 	}
+	world.servers[world.nnames - 1].directory.permits = world.permitted = true;
+}
+
+static void
+lose_all_disks(void)
+{
+	for (int i = 0; i < world.nservers; i++)
+		empty_disk(&world.servers[i]);
+	world.permitted = false;
+	world.writable = 0;
+	world.may_lose = true;
 }
 
 /* A server takes several steps at a time, so that the others see it as fast or as slow. */
@@ -252,12 +268,20 @@ run_steps(int n, bool faults)
 static const char *
 simulate(uint64_t seed)
 {
+	int			writable;
+
 	set_up(seed);
 	run_steps(FAULTY_STEPS, true);
 	if (world.violation != NULL || world.may_lose || world.may_restore || world.nservers > world.nnames)
 		return world.violation;
 	run_steps(CALM_STEPS, false);
-	return world.violation == NULL && world.writable == 0 ? "no cluster formed after the faults ended" : world.violation;
+	if (world.violation != NULL || world.writable == 0)
+		return world.violation != NULL ? world.violation : "no cluster formed after the faults ended";
+	writable = world.writable;
+	lose_all_disks();
+	run_steps(FAULTY_STEPS, false);
+	world.writable = writable;
+	return world.violation;
 }
 
 static void
@@ -281,7 +305,7 @@ static void
 each_removed_rule_is_detected(void)
 {
 	static const QdbRule rules[] = {QDB_RULE_EVERY_PROMISE, QDB_RULE_MEMBER_VETO, QDB_RULE_DATA_VETO,
-	QDB_RULE_LAST_ROUND, QDB_RULE_FORMING, QDB_RULE_EVERY_VOTER};
+	QDB_RULE_PERMISSION, QDB_RULE_LAST_ROUND, QDB_RULE_FORMING, QDB_RULE_EVERY_VOTER};
 
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
 	{
@@ -419,7 +443,32 @@ a_lone_witness_is_named_as_the_obstacle(void)
 	}
 }
 
+static void
+only_a_data_node_gives_the_permission(void)
+{
+	QdbVoters	voters;
+	QdbBootstrapPlan plan;
+	QdbDirectory answers[3];
+
+	CHECK(qdb_read_voters("db1, db2, db3/witness", 8432, &voters, plan.why));
+	for (int holder = 0; holder < 3; holder++)
+	{
+		for (int i = 0; i < 3; i++)
+		{
+			answers[i] = (QdbDirectory)
+			{
+				.kind = QDB_DIRECTORY_BLANK,.start = 1 + i,.address = voters.entries[i].address,.permits = i == holder
+			};
+		}
+		qdb_plan_bootstrap(&voters, &answers[0], answers, &plan);
+		CHECK(plan.all_blank && plan.step == (holder < 2 ? QDB_BOOTSTRAP_FOUND : QDB_BOOTSTRAP_WAIT));
+		qdb_plan_bootstrap(&voters, &answers[1], answers, &plan);
+		CHECK(!plan.all_blank && strstr(plan.why, holder < 2 ? "waiting for db1" : "quantadb-create-cluster)") != NULL);
+	}
+}
+
 static const Test tests[] = {
+	TEST(only_a_data_node_gives_the_permission),
 	TEST(a_lone_witness_is_named_as_the_obstacle),
 	TEST(a_seed_joins_only_its_own_cluster),
 	TEST(no_schedule_violates_the_invariant),

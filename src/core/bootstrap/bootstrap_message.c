@@ -31,7 +31,9 @@ walk_directory(QdbWalker *w, QdbDirectory *directory)
 	qdb_walk_u64(w, &directory->system_identifier);
 	qdb_walk_u32(w, &directory->timeline);
 	qdb_walk_u64(w, &directory->end_lsn);
-	qdb_walk_bool(w, &directory->admits);
+
+	/* One byte serves both, because no directory can have both. */
+	qdb_walk_bool(w, directory->kind == QDB_DIRECTORY_BLANK ? &directory->permits : &directory->admits);
 	qdb_walk_text(w, directory->parent_id, sizeof(directory->parent_id));
 	w->bad |= directory->kind > QDB_DIRECTORY_REMOVED || directory->policy > QDB_FOUND_NEVER;
 }

@@ -274,12 +274,26 @@ can_hold_data(const Survey *survey, int entry)
 	return !survey->voters->entries[entry].witness && survey->answers[entry].kind != QDB_DIRECTORY_UNKNOWN;
 }
 
+/* The host of a witness counts as blank for ever, so a permission there could outlive the cluster. */
+static bool
+is_permitted(const Survey *survey)
+{
+	for (int i = 0; i < (int) survey->voters->n; i++)
+	{
+		if (can_hold_data(survey, i) && survey->answers[i].permits)
+			return true;
+	}
+	return false;
+}
+
 static bool
 plan_founding(const Survey *survey)
 {
 	QdbBootstrapPlan *plan = survey->plan;
 	int			n = (int) survey->voters->n;
 	int			founder = -1;
+	bool		blank;
+	bool		chosen;
 
 	if (!check_complete(survey))
 		return false;
@@ -295,7 +309,14 @@ plan_founding(const Survey *survey)
 		if (can_hold_data(survey, i) && !check_pair(survey, founder, i))
 			return false;
 	}
-	if (founder != plan->own_entry || survey->answers[founder].start != survey->self->start)
+	blank = survey->answers[founder].kind == QDB_DIRECTORY_BLANK;
+	chosen = founder == plan->own_entry && survey->answers[founder].start == survey->self->start;
+	plan->all_blank = blank && chosen;
+	if (QDB_KEEPS(QDB_RULE_PERMISSION, blank && !is_permitted(survey)))
+		return wait_because(survey, "all listed servers are blank; if the cluster has existed, bring back its data; "
+							"to create an empty cluster, create the file " QDB_CREATE_SIGNAL_FILE
+							" in the data directory of one voter (in a container, run quantadb-create-cluster)");
+	if (!chosen)
 		return wait_because(survey, "waiting for %s to create the cluster", name_of(survey, founder).text);
 	for (int i = 0; i < n; i++)
 	{
@@ -303,7 +324,6 @@ plan_founding(const Survey *survey)
 			plan->round.number = survey->answers[i].promised.number;
 	}
 	plan->round.number++;
-	plan->all_blank = survey->answers[founder].kind == QDB_DIRECTORY_BLANK;
 	plan->step = QDB_BOOTSTRAP_FOUND;
 	return true;
 }

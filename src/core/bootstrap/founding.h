@@ -16,8 +16,12 @@
  *   every listed server is a voter in it.  A member that sees this records it
  *   in the replicated state, because the list can change before the others do.
  *
+ * Blank servers cannot tell a first start from the loss of all disks.  So they
+ * create a cluster only if one of them has a permission, which is a file in its
+ * data directory and is therefore lost with the data.
+ *
  * The promises prevent a second creation unless a disk is lost or one name leads
- * to two servers.  The last rule covers those cases: a data directory belongs to
+ * to two servers.  Forming covers those cases: a data directory belongs to
  * one cluster, so a single name that keeps its disk is enough to hold one of two
  * clusters back.  A promise does not restrict which cluster a server joins,
  * because a round that never completes would then block the cluster forever.
@@ -34,10 +38,13 @@
 	"if a voter has lost its data, run quantadb_recover() on the member with the most WAL " \
 	"and empty the other data directories"
 
+/* The permission to create a cluster without data. */
+#define QDB_CREATE_SIGNAL_FILE	"create_cluster.signal"
+
 /* quantadb.found */
 typedef enum QdbFoundPolicy
 {
-	QDB_FOUND_AUTO,				/* from blank servers, or one that has data */
+	QDB_FOUND_AUTO,				/* from one server's data, or with a permission */
 	QDB_FOUND_COPY,				/* also if all are copies of one cluster */
 	QDB_FOUND_NEVER
 } QdbFoundPolicy;
@@ -96,6 +103,9 @@ typedef struct QdbDirectory
 	/* A member that can admit others now. */
 	bool		admits;
 
+	/* A blank server that has QDB_CREATE_SIGNAL_FILE. */
+	bool		permits;
+
 	/* For a member, the cluster from whose copies its cluster was created, or empty. */
 	char		parent_id[QDB_CLUSTER_ID_SIZE];
 } QdbDirectory;
@@ -122,7 +132,12 @@ typedef struct QdbBootstrapPlan
 	 * replaces its promise with it before it joins.
 	 */
 	QdbRound	round;
-	bool		all_blank;		/* FOUND: no listed server has data */
+
+	/*
+	 * No listed server has data, and this one is to create the cluster.  The
+	 * step is FOUND if there is a permission, and otherwise WAIT.
+	 */
+	bool		all_blank;
 	char		why[QDB_REASON_SIZE];
 } QdbBootstrapPlan;
 

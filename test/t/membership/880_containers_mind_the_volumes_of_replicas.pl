@@ -72,6 +72,7 @@ $replica->finish;
 $c->kill_all(1);
 remove_tree($c->node(1)->{data});
 $c->node(1)->{extra} = "quantadb_container.replicas = '" . $c->entry(2) . "'";
+$c->permit(1);
 my $voter = $c->start_container(1);
 
 sub waits_because
@@ -99,6 +100,7 @@ $_->finish for $voter, $replica;
 # ---- a first start ----
 remove_tree($c->node($_)->{data}) for $c->all;
 $c->node($_)->{extra} = "quantadb_container.replicas = '" . $c->entry(2) . "'" for $c->all;
+$c->permit(1);
 my @containers = map { $c->start_container($_) } $c->all;
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 180, 'n2 streams');
 is($c->sql(1, q{SELECT to_regclass('t') IS NULL}), 't', 'a blank replica does not prevent a new cluster');

@@ -14,6 +14,7 @@ $c->node($_)->{extra} = "quantadb_container.replicas = '" . $c->entry(2) . "'" f
 sub start_blank_voter
 {
 	remove_tree($c->node(1)->{data});
+	$c->permit(1);
 	my $start = length $c->log_of(1);
 	my $container = $c->start_container(1);
 	my $decision;

@@ -17,6 +17,7 @@ $c->becomes($through_router, 'first', 'the router leads to the cluster');
 $c->kill_all(1);
 remove_tree($c->node(1)->{data});
 $c->create_first(1);
+$c->permit(1);
 $c->await_cluster(1);
 $c->sql(1, q{CREATE TABLE t AS SELECT 'second' AS cluster});
 $c->becomes(sub { $c->postmaster(2) }, 0, 'the container stops') or die "the router stays in the lost cluster\n";
