@@ -1,4 +1,7 @@
-# Three nodes on one machine: "docker compose up --wait".  See docs/deploy/containers.md.
+# Three nodes on one machine.  See docs/deploy/containers.md.
+#
+#   docker compose run --rm db1 quantadb-create-cluster    # only before the first start
+#   docker compose up --wait
 name: quantadb
 
 x-image: &image

@@ -50,6 +50,7 @@ print_configuration() {	# settings for backups
 		quantadb.voters = ''
 		quantadb.http_port = 8432
 	END
+	assign quantadb.monitor_token_file "$runtime/monitor_token"
 	include_user_file
 	# Other containers may expect the socket in the official image's directory.
 	if [ -w /var/run/postgresql ]; then

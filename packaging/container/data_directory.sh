@@ -15,14 +15,18 @@ incomplete=$PGDATA/quantadb.incomplete
 unfilled=$PGDATA/quantadb.unfilled
 staged=$incomplete/data
 
+# This file can precede the contents, and outlives them.  The server removes it.
+permission=$PGDATA/create_cluster.signal
+
 # This option marks the server that runs the initialization scripts in postmaster.opts.
 temporary_server_mark=cluster_name=initializing
 
 # A witness, and the address that its host has stored for it, outlive the host's contents in an upgrade.
 find_contents() {
-	local kept=()
-	[ ! -e "$PGDATA/quantadb_witness/pg_replslot/quantadb/identity" ] || kept=(! -name quantadb_witness ! -name quantadb)
-	find -H "$PGDATA" -mindepth 1 -maxdepth 1 ! -name lost+found ! -name quantadb.incomplete "${kept[@]}" "$@"
+	local kept=(! -name lost+found ! -name quantadb.incomplete ! -name "${permission##*/}")
+	[ ! -e "$PGDATA/quantadb_witness/pg_replslot/quantadb/identity" ] ||
+		kept+=(! -name quantadb_witness ! -name quantadb)
+	find -H "$PGDATA" -mindepth 1 -maxdepth 1 "${kept[@]}" "$@"
 }
 
 # Two containers cannot see each other's processes, so postmaster.pid does not keep them apart.
@@ -86,6 +90,17 @@ check_first_start() {
 	done
 }
 
+# If the host restarts without mounting the volume, the same container finds an empty directory on another file system.
+# shellcheck disable=SC2154 # runtime
+check_file_system() {
+	local record=$runtime/file_system found
+	found=$(stat --file-system --format '%T %i' "$PGDATA")
+	[[ -e $PGDATA/PG_VERSION || ! -s $record || $(<"$record") == @("$found"|tmpfs\ *) ]] ||
+		die "\"$PGDATA\" is empty, and on another file system than at this container's last start" \
+			"Mount the volume, and restart the container.  If the volume is lost, create the container again."
+	echo "$found" >"$record"
+}
+
 # Print the usual mount point that has a volume of the user, if PGDATA is not on such a volume.  The
 # image's own volumes are anonymous: the engine names them with 64 digits, and the next container gets
 # new ones.
@@ -124,6 +139,7 @@ open_data_directory() {
 	[ ! -e "$incomplete" ] || discard_incomplete_directory
 	choose_version
 	[ -e "$PGDATA/PG_VERSION" ] || check_first_start
+	check_file_system
 	check_volumes
 	[ ! -e "$PGDATA/quantadb/identity" ] || rm -f "$unfilled"
 }
@@ -162,7 +178,7 @@ install_staged_contents() {
 		ln -s "$POSTGRES_INITDB_WALDIR" "$staged/pg_wal"
 	fi
 	rm -f "$staged"/{postmaster.opts,quantadb.unfilled,quantadb.all_blank,quantadb.seed_from}
-	rm -rf "$staged"/{lost+found,quantadb.incomplete}
+	rm -rf "$staged"/{lost+found,quantadb.incomplete,create_cluster.signal}
 	find "$staged" -mindepth 1 -maxdepth 1 -exec mv -t "$PGDATA" {} +
 	chmod --reference="$staged" "$PGDATA"
 	set_mode

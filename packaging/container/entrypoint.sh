@@ -6,6 +6,7 @@
 # A server with a list of voters starts from a blank data directory, which is replaced by a clone if
 # another server has data.  Only if all listed servers are blank does one of them stop, so that this
 # script can fill its directory.  A restore or the initialization scripts therefore run once per cluster.
+# Only a restore needs no permission; see create-cluster.sh.
 #
 # shellcheck disable=SC2034,SC2154 # variables shared with the other parts
 set -euo pipefail
@@ -14,6 +15,7 @@ parts=$(dirname "$(readlink -f "$0")")
 {
 	. "$parts/environment.sh"
 	. "$parts/configuration.sh"
+	. "$parts/monitoring.sh"
 	. "$parts/data_directory.sh"
 	. "$parts/initialize.sh"
 	. "$parts/peers.sh"
@@ -32,12 +34,12 @@ starts_server() {	# command
 }
 
 # Return only if the server has stopped because all listed servers are blank, or to be seeded.
-run_blank_server() {	# value of quantadb.stop_to_seed
+run_blank_server() {	# values of quantadb.stop_if_blank and quantadb.stop_to_seed
 	rm -f "$PGDATA"/quantadb.{all_blank,seed_from}
 	publish_probe
 	# The server gets these signals too, and the shell handles them after the server has exited.
 	trap 'exit $?' INT TERM QUIT
-	run_server -c quantadb.stop_if_blank=on -c "quantadb.stop_to_seed=$1"
+	run_server -c "quantadb.stop_if_blank=$1" -c "quantadb.stop_to_seed=$2"
 	stop_on_signal
 	[[ -e $PGDATA/quantadb.all_blank || -e $PGDATA/quantadb.seed_from ]] || exit 0
 	withdraw_probe
@@ -63,7 +65,7 @@ voters=$(setting quantadb.voters)
 ask_the_others=true
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
 	if [ -z "$voters" ]; then
-		create_filled_directory
+		create_filled_directory true
 	else
 		create_blank_directory
 		# Filling the directory would make no difference, so the cluster can form without a restart.
@@ -74,16 +76,26 @@ fi
 # A server that is cloned in place never leaves the loop below.
 follow_accounts
 follow_cluster_as_router
-stop_to_seed=off pause=1
+follow_secret
+take_operator_permission
+stop_if_blank=on stop_to_seed=off pause=1
+if backups_enabled || has_existed; then stop_if_blank=always; fi
 [ "${QUANTADB_SEED:-}" != backup ] || stop_to_seed=on
 while [ -n "$voters" ] && $ask_the_others && is_unfilled; do
-	run_blank_server $stop_to_seed
+	run_blank_server $stop_if_blank $stop_to_seed
 	if [ -e "$PGDATA/quantadb.seed_from" ]; then
 		create_seeded_directory
 		stop_to_seed=off
 	elif replicas_are_blank; then
-		say "all listed servers are blank, so this one creates the cluster's data"
-		create_filled_directory
+		take_operator_permission
+		if [[ -s $PGDATA/quantadb.all_blank || -e $permission ]]; then
+			say "all listed servers are blank, so this one creates the cluster's data"
+			create_filled_directory true
+		else
+			say "all listed servers are blank, so this one looks for a backup"
+			create_filled_directory false
+			stop_if_blank=on
+		fi
 	else
 		# The server then looks again, because a voter's volume can come back, or the list can change.
 		sleep $pause

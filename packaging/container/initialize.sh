@@ -21,6 +21,8 @@ operator_says() {	# on or off
 
 has_existed() { operator_says on; }
 
+take_operator_permission() { if is_unfilled && operator_says off; then touch "$permission"; fi; }
+
 # The operator recognizes the exit status.
 refuse_empty_cluster() {
 	say "error: the cluster has existed, but no voter has its data, and no backup was restored"
@@ -31,9 +33,24 @@ refuse_empty_cluster() {
 # Would create_filled_directory do anything that create_blank_directory does not?
 has_initial_content() { backups_enabled || needs_sql || ! allows_login || has_existed; }
 
+# The data directory is being replaced, so its configuration files do not count.
+refuses_checksums() (
+	PGDATA=$runtime/no_data
+	server_options=("${user_options[@]}" -c "config_file=$PGDATA.conf")
+	mkdir -p "$PGDATA" && print_configuration '' >"$PGDATA.conf" &&
+		is_off "$(optional_setting quantadb.require_checksums)"
+)
+
+is_off() { [[ ${1,,} =~ ^(off?|f|fa|fal|fals|false|no?|0)$ ]]; }
+
 run_initdb() {
 	local options=() method=${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}
 	eval "options=(${POSTGRES_INITDB_ARGS:-})"
+	if ! refuses_checksums; then
+		[[ ${options[*]} != *--no-data-checksums* ]] ||
+			say "warning: ignoring --no-data-checksums, because quantadb.require_checksums is on"
+		options+=(--data-checksums)
+	fi
 	[ -z "${POSTGRES_PASSWORD:-}" ] || options+=(--pwfile=/dev/stdin)
 	[ "$method" != trust ] || say "warning: with POSTGRES_HOST_AUTH_METHOD=trust, anyone who can connect is a superuser"
 	with_user_name initdb --no-sync --no-instructions --username="$POSTGRES_USER" "${options[@]}" "$staged" <<<"${POSTGRES_PASSWORD:-}"
@@ -136,13 +153,23 @@ create_blank_directory() {
 	write_configuration
 }
 
-create_filled_directory() {
+return_to_blank_directory() {
+	discard_contents
+	finish_contents
+	create_blank_directory
+}
+
+# Without a backup or the permission, this leaves a blank directory.
+create_filled_directory() {	# whether a new database is permitted
 	local existed=false
 	! has_existed || existed=true
 	backups_enabled || ! $existed || refuse_empty_cluster
 	begin_contents
 	if restore_backup $existed; then
 		install_staged_contents
+	elif ! $1; then
+		return_to_blank_directory
+		return
 	else
 		allows_login || die "the superuser of a new database needs a password" \
 			"Set POSTGRES_PASSWORD or POSTGRES_PASSWORD_FILE."
@@ -170,8 +197,6 @@ create_seeded_directory() {
 		write_configuration
 	else
 		say "could not restore a backup of \"$source\", so this server copies the data from a member"
-		discard_contents
-		finish_contents
-		create_blank_directory
+		return_to_blank_directory
 	fi
 }

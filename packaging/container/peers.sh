@@ -19,13 +19,21 @@ list_addresses() {	# list in the format of quantadb.voters
 	done
 }
 
-fetch() { curl --silent --fail --globoff --noproxy '*' --connect-timeout 3 --max-time 10 "$@"; }
+# The chart also names the pods that "kubectl scale" can have added.  Such a name resolves only while its pod exists.
+list_replicas() {
+	local certain possible address
+	{ certain=$(optional_setting $replicas_parameter) && list_addresses "$certain"; } || return
+	possible=$(optional_setting quantadb_container.possible_replicas) || return
+	while read -r address; do
+		! getent hosts "${address%:*}" >/dev/null || echo "$address"
+	done < <(list_addresses "$possible")
+}
 
 # The voters know nothing of a replica that has survived them, and it can have commits that no backup has.
 # A blank server has no certificate, so it can answer only on the paths that need no TLS.
 replicas_are_blank() {
 	local replicas address blank
-	{ replicas=$(optional_setting $replicas_parameter) && replicas=$(list_addresses "$replicas"); } || exit
+	replicas=$(list_replicas) || exit
 	while read -r address; do
 		[ -n "$address" ] || continue
 		blank=$(fetch "http://$address/bootstrap/directory" | jq '.blank | booleans') || blank=
@@ -47,8 +55,9 @@ replicas_are_blank() {
 # The configuration files in PGDATA can have parameters that this version does not know.
 list_voters_to_join() (
 	PGDATA=$runtime/no_data
-	mkdir -p "$PGDATA" && write_configuration && role=$(optional_setting quantadb.join_as) &&
-		[[ ${role,,} =~ ^(replica)?$ ]] && list_addresses "$(setting quantadb.voters)"
+	mkdir -p "$PGDATA" && write_configuration && prepare_monitor_token &&
+		role=$(optional_setting quantadb.join_as) && [[ ${role,,} =~ ^(replica)?$ ]] &&
+		list_addresses "$(setting quantadb.voters)"
 )
 
 # Does the cluster that PGDATA belongs to accept writes with this image's version, and without this member?
@@ -58,8 +67,7 @@ cluster_runs_without_this_node() {
 	id=$(sed -n 's/^cluster=//p' "$PGDATA/quantadb/identity")
 	name=$(sed -n 's/^name=//p' "$PGDATA/quantadb/identity")
 	while read -r address; do
-		status=$(fetch "https://$address/cluster/status" --cacert "$PGDATA/quantadb/keys/ca.crt" --capath /dev/null) ||
-			continue
+		status=$(fetch_from_member "$PGDATA" "$address" /cluster/status) || continue
 		# Unlike --exit-status, this also fails for an empty answer.
 		[ "$(jq --arg id "$id" --arg name "$name" --argjson major "$major" '.cluster_id == $id and .healthy and
 			.postgresql == $major and all(.nodes[]; .name != $name)' <<<"$status")" != true ] || return 0
@@ -68,14 +76,18 @@ cluster_runs_without_this_node() {
 }
 
 # Do the voters accept writes as another cluster than that of the router member here, as after a restore?
-# Their CA is unknown.  But a router has no data, and needs the secret to join.
+# A voter with another CA gets no token, and its answer is not verified.  But a router has no data, and needs the
+# secret to join.
 voters_have_another_cluster() {
 	local id address status result=1
 	id=$(sed -n 's/^cluster=//p' "$guest/quantadb/identity")
 	while read -r address; do
-		status=$(fetch "https://$address/cluster/status" --insecure) || continue
-		[ "$(jq -r .cluster_id <<<"$status")" != "$id" ] || return 1
-		[ "$(jq .healthy <<<"$status")" != true ] || result=0
+		if status=$(fetch_from_member "$guest" "$address" /cluster/status); then
+			[ "$(jq -r .cluster_id <<<"$status")" != "$id" ] || return 1
+			[ "$(jq .healthy <<<"$status")" != true ] || result=0
+		elif [ $? = "$unverified" ] && fetch "https://$address/readiness" --insecure >/dev/null; then
+			result=0
+		fi
 	done < <(list_addresses "$(setting quantadb.voters)")
 	return $result
 }

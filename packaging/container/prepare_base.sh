@@ -38,6 +38,6 @@ renumber_postgres
 # A new volume inherits the owner and mode of its mount point, and any user must be able to write there.
 install -d -o 999 -g 999 -m 1777 /var/lib/postgresql /etc/quantadb/secrets
 install -d /docker-entrypoint-initdb.d /etc/quantadb/conf.d /etc/quantadb/hba
-for program in entrypoint health scale secret backup wait-for-storage; do
+for program in entrypoint health scale secret backup wait-for-storage create-cluster monitor-token; do
 	ln -s "../lib/quantadb/$program.sh" "/usr/local/bin/quantadb-$program"
 done

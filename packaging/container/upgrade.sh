@@ -40,12 +40,12 @@ is_decided() { [[ $phase =~ ^(switching|done)$ && $target == "$new_major" ]]; }
 # The cluster waits for this node, whatever the setting says.
 must_continue() { is_paused || is_decided; }
 
-# Print why that member cannot take part now.  The certificate is not verified, because the answer only
-# decides when to try.
+# Print why that member cannot take part now.
 check_member() {	# host, port, whether it is a witness
 	local host=$1 answer
 	[[ $host != *:* ]] || host=[$host]
-	answer=$(ask --insecure "https://$host:$2/upgrade" || ask "http://$host:$2/upgrade") || { echo "does not answer"; return; }
+	answer=$(fetch_from_member "$PGDATA" "$host:$2" /upgrade || ask "http://$host:$2/upgrade") ||
+		{ echo "does not answer"; return; }
 	jq -r --argjson new "$new_major" --argjson witness "$3" '
 		if .available != $new then "does not run an image that upgrades to PostgreSQL \($new)"
 		elif $witness then (select(.state != "prepared") | "is not prepared: \(.why_not // .state)")

@@ -150,6 +150,7 @@ check_backups() {
 	install -d -o 999 "$work/store"
 	mkdir -m 755 "$work/conf"
 	start_member voter --volume "$work/conf:/etc/quantadb/conf.d:ro"
+	docker exec voter quantadb-create-cluster
 	start_member router --env QUANTADB_JOIN_AS=router
 	await holds voter 'SELECT last_success IS NOT NULL FROM quantadb_backups'
 	await docker exec router quantadb-health
@@ -179,6 +180,7 @@ check_configuring_script() {
 	for name in first second; do
 		start_member $name --env QUANTADB_BACKUP=off --env QUANTADB_VOTERS=first,second --volume "$work/tune.sql:/docker-entrypoint-initdb.d/tune.sql:ro"
 	done
+	docker exec second quantadb-create-cluster
 	is_refused 'a script that would configure only one node is refused' first "tune.sql changed the server's configuration"
 	docker rm --force --volumes first second >/dev/null
 }
@@ -197,11 +199,13 @@ check_compose() {
 	for service in db1 db2 db3; do
 		echo "  $service: {volumes: ['$work/seed:/docker-entrypoint-initdb.d:ro']}" >>"$work/override.yaml"
 	done
+	permit_cluster
 	compose_up
 	PGPASSWORD=$(compose exec -T db1 cat /etc/quantadb/secrets/password)
 	export PGPASSWORD
 	await_redundancy
-	is 'one command gives three voters' "$(ask "SELECT string_agg(host, ' ' ORDER BY host) FROM quantadb_nodes WHERE role = 'voter'")" 'db1 db2 db3'
+	is 'two commands give three voters' \
+		"$(ask "SELECT string_agg(host, ' ' ORDER BY host) FROM quantadb_nodes WHERE role = 'voter'")" 'db1 db2 db3'
 	is 'the initialization script has run on one of them' "$(compose logs | grep -c 'running /docker-entrypoint-initdb.d')" 1
 
 	await ask 'INSERT INTO t VALUES (2)'

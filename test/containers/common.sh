@@ -31,6 +31,8 @@ has_logged() { [[ $(docker logs "$1" 2>&1) == *"$2"* ]]; }
 
 compose() { docker compose --progress quiet --file packaging/container/compose.yaml --file "$work/override.yaml" "$@"; }
 
+permit_cluster() { compose run --rm -T db1 quantadb-create-cluster </dev/null; }
+
 compose_up() {	# options and services
 	compose up --wait --wait-timeout 600 "$@" || { echo "not ok - image: docker compose up --wait $*"; show_logs; exit 1; }
 }

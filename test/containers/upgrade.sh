@@ -16,7 +16,7 @@ declare -A clients=()
 container() { echo "quantadb-$1-1"; }
 inside() { docker exec "$(container "$1")" "${@:2}"; }
 address() { docker inspect --format '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$(container "$1")"; }
-get() { curl --silent --fail --insecure --max-time 10 "https://$(address "$1"):8432$2"; }	# node, path
+get() { inside "$1" curl --silent --fail --max-time 10 "http://localhost:8432$2"; }	# node, path
 shows() { get "$1" /upgrade | jq -e "$2"; }	# node, condition
 own_progress() { shows "$1" ".nodes[] | select(.name == \"$1\").progress == \"$2\""; }
 ask() { psql -XAtq -h 127.0.0.1 -p 9430 -c "$1"; }
@@ -134,6 +134,7 @@ case_kills() {
 	done
 	override router "$voters"
 	QUANTADB_IMAGE=$both
+	permit_cluster
 	compose_up db1 db2 db3 router
 	PGPASSWORD=$(inside db1 cat /etc/quantadb/secrets/password)
 	await ask "SELECT quantadb_set('failover_timeout', '10s')"
@@ -180,6 +181,7 @@ case_kills() {
 case_refusals() {
 	override db1 'QUANTADB_VOTERS: db1' "'db1:/var/lib/postgresql'"
 	QUANTADB_IMAGE=$old
+	permit_cluster
 	compose_up db1
 	inside db1 psql -Xq -c 'CREATE DATABASE closed ALLOW_CONNECTIONS false' \
 		-c "CREATE COLLATION stale (locale = 'en_US.utf8', version = '0.1'); CREATE TABLE names (name text COLLATE stale)" 2>/dev/null

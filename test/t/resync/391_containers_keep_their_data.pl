@@ -75,7 +75,7 @@ like(open_with($progress => "step=$_"), qr/was interrupted.*status 1/s, "files t
 # The restore exits with the given status.  The steps that would write the data directory only print their names.
 sub fill_with
 {
-	my ($line, $backup, $status) = @_;
+	my ($line, $backup, $status, $permitted) = @_;
 	my $data = tempdir(DIR => $dir);
 	chmod 0755, $dir, $data;
 	QuantaCluster::append_file("$data/postgresql.conf", "$line\n");
@@ -83,14 +83,16 @@ sub fill_with
 		for part in environment configuration initialize; do . "$0/$part.sh"; done
 		for step in begin_contents install_staged_contents write_configuration finish_contents; do eval "$step() { :; }"; done
 		run_initdb() { echo initdb; }
+		return_to_blank_directory() { echo blank; }
 		with_user_name() { return "$STATUS"; }
 		setting() { postgres -C "$1"; }
 		staged=$PGDATA
-		(set -e; ! has_initial_content || echo 'asks the others'; create_filled_directory) 2>/dev/null
+		(set -e; ! has_initial_content || echo 'asks the others'; create_filled_directory "$1") 2>/dev/null
 		echo "status $?"
 		END
 	return QuantaCluster::run_ok('env', "PGDATA=$data", "PATH=$ENV{PG_BINDIR}:$ENV{PATH}", "QUANTADB_BACKUP=$backup", "STATUS=$status",
-		qw(POSTGRES_DB=postgres POSTGRES_PASSWORD=a bash -u -c), $script, "$FindBin::RealBin/../../../packaging/container") =~ s/\n(?!\z)/, /gr;
+		qw(POSTGRES_DB=postgres POSTGRES_PASSWORD=a bash -u -c), $script,
+		"$FindBin::RealBin/../../../packaging/container", $permitted // 'true') =~ s/\n(?!\z)/, /gr;
 }
 
 my $guard = 'quantadb_operator.existed';
@@ -99,4 +101,34 @@ is(fill_with('', 'on', 3), "asks the others, initdb, status 0\n", 'also if it ha
 is(fill_with("$guard = 'on'", 'off', 0), "asks the others, status 66\n", 'a cluster that has existed is not');
 is(fill_with("$guard = 'on'", 'on', $_), "asks the others, status 66\n", "nor after a restore with status $_") for 1, 3;
 is(fill_with("$guard = 'on'", 'on', 0), "asks the others, status 0\n", 'but it is restored');
+is(fill_with('', 'on', 0, 'false'), "asks the others, status 0\n", 'a restore needs no permission');
+is(fill_with('', 'on', 3, 'false'), "asks the others, blank, status 0\n", 'but a new database does');
+
+# Runs commands with the parts of the entrypoint, and returns their output and messages.
+sub with_parts
+{
+	my ($commands) = @_;
+	my $script = <<~"END";
+		exec 2>&1
+		for part in environment configuration data_directory initialize peers; do . "\$0/\$part.sh"; done
+		runtime=$dir POSTGRES_USER=postgres
+		($commands) || echo failed
+		END
+	return QuantaCluster::run_ok('env', "PGDATA=$dir/empty", "PATH=$ENV{PG_BINDIR}:$ENV{PATH}", qw(bash -u -c), $script,
+		"$FindBin::RealBin/../../../packaging/container");
+}
+
+my $initdb = 'with_user_name() { echo "$@"; }; print_configuration() { :; }; staged=$runtime; run_initdb';
+like(with_parts("user_options=(); $initdb"), qr/ --data-checksums /, 'initdb enables checksums');
+unlike(with_parts("user_options=(-c quantadb.require_checksums=off); $initdb"), qr/checksums|failed/,
+	'unless they are refused');
+
+make_path("$dir/empty");
+is(with_parts('check_file_system; check_file_system'), '', 'an emptied volume is accepted');
+like(with_parts('echo "ext2/ext3 1234" >$runtime/file_system; check_file_system'), qr/another file system.*failed/s,
+	'but not an empty directory in the place of the volume');
+
+my $replicas = 'setting() { echo 1; }; optional_setting() { echo "${1##*.}"; }; getent() { [ "$2" = "$exists" ]; }';
+is(with_parts("$replicas; exists=none list_replicas; exists=possible_replicas list_replicas"),
+	"replicas:1\nreplicas:1\npossible_replicas:1\n", 'a possible replica is asked only if its name resolves');
 done_testing();
