@@ -85,7 +85,7 @@ follow_manual() {
 		"cp /etc/quantadb/server.pem server.crt; $connect -XAtc 'SELECT user, current_catalog'"
 	expect t ask "$(status 2 'primary[2:]')" 'SELECT last_success IS NOT NULL FROM quantadb_backups'
 	passed "the manual's example gives a cluster with its user, its database, its address and a backup"
-	commands=$(grep ansible-playbook <<<"$commands")
+	commands=$(sed -n '/ansible-playbook/s/ -e quantadb_create_cluster=true//p' <<<"$commands")
 	succeeds
 	changes_nothing
 	passed "a second run of the manual's example changes nothing"
@@ -216,7 +216,8 @@ begin_again() {
 	passed 'members of another cluster are refused'
 
 	set_variables <<<"{\"quantadb_discard_data\": \"$(identifier 2)\"}"
-	control sh -c 'echo $$ >playbook.pid; exec setsid ansible-playbook site.yml -e @vars.json' \
+	control sh -c 'echo $$ >playbook.pid; exec setsid ansible-playbook site.yml -e @vars.json "$0"' \
+		--extra-vars=quantadb_create_cluster=true \
 		>"$output" 2>&1 </dev/null &
 	await 1 grep -c 'Write the settings' "$output"
 	control sh -c 'kill -KILL -$(cat playbook.pid)'
@@ -272,7 +273,7 @@ keep_only_backups() {
 	local n
 	for n in "${nodes[@]}"; do on "$n" pg_dropcluster --stop "$major" main >&2; done
 	jq '.quantadb_cluster_name = "shop"' <<<"$first_backup" | set_variables
-	fails "the store has backups of cluster $first_cluster"
+	fails "the store has backups of cluster $first_cluster" -e quantadb_create_cluster=true
 	for n in "${nodes[@]}"; do
 		on "$n" test ! -e "/etc/postgresql/$major/main/conf.d/quantadb-ansible.conf" || die "db$n was configured"
 	done

@@ -61,7 +61,7 @@ creates_cluster() {	# options of ansible-playbook...
 	: >"$output"
 	relax &
 	relaxing=$!
-	(succeeds "$@") || { kill $relaxing; exit 1; }
+	(succeeds -e quantadb_create_cluster=true "$@") || { kill $relaxing; exit 1; }
 	wait $relaxing
 }
 

@@ -96,11 +96,18 @@ holders() { for n in "${nodes[@]}"; do ip -n "n$n" -brief address show to 10.1.0
 create() {
 	refuses 'db1 has no address of its own in the subnet of quantadb_address' -e quantadb_address=10.2.0.100
 	passed 'an address outside the subnets is refused'
+	control sed -i 's/^  vars:$/&\n    quantadb_create_cluster: true/' inventory.yml
+	refuses 'add -e quantadb_create_cluster=true'
+	passed 'a permission in the inventory creates no cluster'
 	# shellcheck disable=SC2119 # no further options
 	creates_cluster
 	await 'app|shop' on 2 env PGPASSWORD=hush psql -XAt -h 10.1.0.100 -p 9432 -U app shop \
 		-c 'SELECT user, current_catalog'
 	passed 'a run over SSH with sudo creates the user and the database'
+	expect on ask 2 'SHOW data_checksums'
+	expect db2 on 1 bash -c 'sed "s/^/Authorization: Bearer /" /etc/quantadb/monitor_token |
+		curl -sfk --noproxy "*" -H @- https://10.0.0.2:8432/cluster/status | jq -r .node'
+	passed 'the cluster has checksums, and accepts the monitor token'
 	expect 1 holders
 	passed 'one machine holds the address on the network of the clients'
 }

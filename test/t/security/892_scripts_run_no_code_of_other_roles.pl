@@ -16,7 +16,11 @@ my $version = $c->sql(1, q{SELECT extversion FROM pg_extension WHERE extname = '
 my %stand_ins = (
 	runuser => 'shift 4; PGUSER=postgres exec psql "$@"',
 	psql => qq{exec $ENV{PG_BINDIR}/psql "\$@" $server},
-	curl => qq{echo '{"nodes": [{"name": "n1", "host": "n1", "priority": 1}], "quantadb_version": "$version"}'});
+	curl => <<~"SH");
+		case \$* in *https:*) grep -qx 'Authorization: Bearer the token' || exit 22 ;; esac
+		echo '{"nodes": [{"name": "n1", "host": "n1", "priority": 1}], "quantadb_version": "$version"}'
+		SH
+QuantaCluster::append_file("$c->{dir}/role_token", "the token\n");
 mkdir $bin or die "could not create $bin: $!";
 for my $name (keys %stand_ins)
 {
@@ -37,7 +41,8 @@ sub of_role
 	my ($name) = @_;
 	my $script = QuantaCluster::slurp("$packaging/ansible/roles/quantadb/files/$name");
 	$script =~ s{ PATH=/usr/sbin:}{ PATH=$bin:/usr/sbin:} or die "$name does not set PATH";
-	return $script;
+	$script =~ s{ data=/var/lib/\S+}{ data=$c->{dir}};
+	return $script =~ s{/etc/quantadb/monitor_token}{$c->{dir}/role_token}r;
 }
 
 $c->sql(1, $_) for 'CREATE ROLE app LOGIN', 'GRANT CREATE ON SCHEMA public TO app', 'CREATE DATABASE shop OWNER app';

@@ -7,7 +7,7 @@ quantadb_secret: ""
 quantadb_repository: ""
 quantadb_repository_key: ""
 quantadb_postgresql: ""
-quantadb_initdb_options: [--data-checksums, --locale=C.UTF-8]
+quantadb_initdb_options: [--locale=C.UTF-8]
 quantadb_settings: {}
 quantadb_libraries: []
 quantadb_tls_file: ""

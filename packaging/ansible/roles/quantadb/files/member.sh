@@ -26,6 +26,7 @@ case $major/$release in
 esac
 bin=/usr/lib/postgresql/$major/bin etc=/etc/postgresql/$major/main data=/var/lib/postgresql/$major/main
 settings=$etc/conf.d/quantadb-ansible.conf formed_file=$etc/conf.d/quantadb-formed.conf
+token_setting=$etc/conf.d/quantadb-monitor.conf token_file=/etc/quantadb/monitor_token
 [ ! -e "$etc/postgresql.conf" ] || data=$(pg_conftool -s "$major" main show data_directory)
 
 # Other roles may have created better matching functions in "public", and the owner of a database can set defaults.
@@ -159,7 +160,7 @@ step_create() {	# name of the cluster, system identifiers, options of initdb...
 	fi
 	if [ ! -e "$etc/postgresql.conf" ]; then
 		# pg_dropcluster leaves these, and they would make the server join its former cluster.
-		rm -f "$settings" "$formed_file" "$etc/conf.d/backup.conf"
+		rm -f "$settings" "$formed_file" "$token_setting" "$etc/conf.d/backup.conf"
 
 		# If the run ends here, the next one can see that the running server is empty.
 		pg_createcluster --start --port 5432 "$major" main -- "${@:3}"
@@ -173,6 +174,17 @@ step_create() {	# name of the cluster, system identifiers, options of initdb...
 		echo 'changed: created the data directory'
 	fi
 }
+
+# step_create has found the server empty.  One that is in recovery is joining, and gets checksums with its clone.
+step_checksums() {
+	! is_member && [ "$(ask "SELECT current_setting('data_checksums'), pg_is_in_recovery()")" = 'off|f' ] || return 0
+	pg_ctlcluster "$major" main stop
+	as_postgres "$bin/pg_checksums" --enable --pgdata "$data"
+	pg_ctlcluster "$major" main start
+	echo 'changed: enabled data checksums'
+}
+
+step_permit() { is_member || as_postgres touch "$data/create_cluster.signal"; }
 
 # If all machines are new, only the store shows that the cluster has existed.  The backups of an empty
 # successor would be the ones that a restore chooses.
@@ -195,6 +207,14 @@ configure_backups() {
 	echo "changed: wrote $file"
 }
 
+# The library that reads this file must know the parameter, so a member gets it in its turn of an upgrade.
+configure_token() {
+	[ ! -e "$token_setting" ] && grep -qaF quantadb.monitor_token_file "${bin%/bin}/lib/quantadb.so" || return 0
+	echo "quantadb.monitor_token_file = '$token_file'" >"$token_setting.new"
+	mv "$token_setting.new" "$token_setting"
+	echo "changed: wrote $token_setting"
+}
+
 # A parameter that waits for a restart has an error too.
 readonly errors="SELECT format('%s, line %s: %s', sourcefile, sourceline, error) FROM pg_file_settings
 	WHERE error IS NOT NULL
@@ -205,6 +225,7 @@ readonly errors="SELECT format('%s, line %s: %s', sourcefile, sourceline, error)
 step_start() {	# "backups" or nothing
 	local found
 	[ $# = 0 ] || configure_backups
+	runs_old_library || configure_token
 	if ! is_running; then
 		pg_ctlcluster "$major" main start || die "$(tail -n 5 "/var/log/postgresql/postgresql-$major-main.log")"
 		echo 'changed: started the server'
@@ -216,6 +237,7 @@ step_start() {	# "backups" or nothing
 	found=$(ask "$errors") || return 0
 	[ -z "$found" ] || die "Correct these errors and run again before any server restarts: $found"
 	if ! is_member && { has_pending || runs_old_library; }; then
+		configure_token
 		pg_ctlcluster "$major" main restart || die "$(tail -n 5 "/var/log/postgresql/postgresql-$major-main.log")"
 		echo 'changed: restarted the server'
 	fi
@@ -257,10 +279,19 @@ is_healthy() {
 
 require_health() { wait_until $((timeout < 60 ? timeout : 60)) is_healthy; }
 
-# The answer of another member only selects among steps that are all safe, so it needs no authentication.
+# The token goes only to a server that the cluster's CA has certified, and does not appear in a command line.
+# The built-in CA certifies every member as localhost, whatever address it has.
+ask_member() {	# host and port, path
+	local authority server=("https://localhost$2" --connect-to "::$1" --cacert "$data/quantadb/keys/ca.crt")
+	authority=$(ask 'SHOW quantadb.tls_ca_file')
+	[ -z "$authority" ] || server=("https://$1$2" --cacert "$authority")
+	sed 's/^/Authorization: Bearer /' "$token_file" |
+		env -C "$data" curl -sfg --noproxy '*' -m 10 --capath /dev/null --header @- "${server[@]}"
+}
+
 runs_version() {	# host and port, version of a package
 	local version
-	version=$(curl -sfk --noproxy '*' -m 10 "https://$1/node" | jq -er .quantadb_version) || return 1
+	version=$(ask_member "$1" /node | jq -er .quantadb_version) || return 1
 	[[ ${2#"$version"} != [0-9.]* && $2 == "$version"* ]]
 }
 
@@ -288,6 +319,7 @@ is_standby() { status '.state == "replica"' >/dev/null; }
 
 step_load() {
 	require_health
+	configure_token
 	pg_ctlcluster "$major" main restart
 	wait_until "$timeout" is_healthy
 }

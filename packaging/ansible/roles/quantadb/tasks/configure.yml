@@ -14,6 +14,16 @@
   diff: false
   no_log: true
 
+# The container image derives the token in the same way.
+- name: Install the monitor token
+  ansible.builtin.copy:
+    content: "{{ ('quantadb monitor ' ~ quantadb_secret | string | trim) | hash('sha256') }}\n"
+    dest: /etc/quantadb/monitor_token
+    owner: postgres
+    mode: "0600"
+  diff: false
+  no_log: true
+
 # One file is replaced at once, so a certificate never meets the key of another.
 - name: Install the certificate and key for clients
   ansible.builtin.copy:

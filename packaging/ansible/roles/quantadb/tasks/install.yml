@@ -43,6 +43,14 @@
     cmd: >-
       {{ quantadb_member }} create {{ quantadb_cluster_name }} {{ quantadb_discard_data | string | quote }}
       {{ quantadb_initdb_options | map('quote') | join(' ') }}
+      {{ '--data-checksums' if quantadb_checksums | bool else '' }}
   when: quantadb_own.cluster_id == ''
+  register: quantadb_result
+  changed_when: "'changed: ' in quantadb_result.stdout"
+
+- name: Enable data checksums on an empty server that existed before
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} checksums"
+  when: quantadb_own.cluster_id == '' and quantadb_checksums | bool
   register: quantadb_result
   changed_when: "'changed: ' in quantadb_result.stdout"

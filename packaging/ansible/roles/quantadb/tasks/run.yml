@@ -6,6 +6,12 @@
   register: quantadb_result
   changed_when: "'changed: ' in quantadb_result.stdout"
 
+- name: Permit the creation of the cluster
+  ansible.builtin.script:
+    cmd: "{{ quantadb_member }} permit"
+  when: quantadb_cluster_ids | length == 0 and inventory_hostname == quantadb_voters[0]
+  changed_when: true
+
 - name: Wait for the cluster
   ansible.builtin.script:
     cmd: "{{ quantadb_member }} await {{ quantadb_machines | join(',') }} {{ quantadb_voters | join(',') }}"

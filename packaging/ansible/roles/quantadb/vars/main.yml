@@ -17,6 +17,13 @@ quantadb_voters: >-
 # All machines must agree on this: the machines, and the voters among them.
 quantadb_layout: "{{ [quantadb_hosts, quantadb_voters] | to_json(sort_keys=true) | hash('sha1') }}"
 
+# Unlike a default, this overrides the inventory, where the permission would still be after the loss of all machines.
+quantadb_create_cluster: false
+
+quantadb_checksums: >-
+  {{ quantadb_settings['quantadb.require_checksums'] | default(true) | string | lower
+     not in ['off', 'false', 'no', '0'] }}
+
 quantadb_reserved_settings:
   - data_directory
   - hba_file
@@ -28,6 +35,7 @@ quantadb_reserved_settings:
   - quantadb.found
   - quantadb.http_port
   - quantadb.listen_addresses
+  - quantadb.monitor_token_file
   - quantadb.node_name
   - quantadb.secret_file
   - quantadb.voters
