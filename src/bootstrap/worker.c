@@ -54,22 +54,6 @@ static int64 joined_us = 0;		/* when the last join was last seen in
 								 * progress */
 static bool reloaded = false;	/* since then */
 
-/* Objects other than tables that a user would not want to lose. */
-static const char other_objects_query[] =
-"SELECT FROM pg_authid WHERE oid >= 16384 AND rolname <> 'quantadb_admin'"
-" UNION ALL SELECT FROM pg_extension WHERE oid >= 16384 AND extname <> 'quantadb'"
-" UNION ALL SELECT FROM pg_namespace WHERE oid >= 16384 AND nspname !~ '^pg_'"
-" UNION ALL SELECT FROM pg_largeobject_metadata"
-" UNION ALL SELECT FROM pg_publication"
-" UNION ALL SELECT FROM pg_subscription"
-" UNION ALL SELECT FROM pg_foreign_data_wrapper"
-" UNION ALL SELECT FROM pg_event_trigger"
-" UNION ALL SELECT FROM pg_cast WHERE oid >= 16384"
-" UNION ALL SELECT FROM pg_language WHERE oid >= 16384"
-" UNION ALL SELECT FROM pg_depend d WHERE d.objid >= 16384 AND d.refclassid = 'pg_namespace'::regclass"
-" AND d.classid <> 'pg_extension'::regclass"
-" AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e')";
-
 static uint64
 execute(const char *query, bool read_only)
 {
@@ -105,7 +89,7 @@ inspect_directory(const QdbVoters *voters)
 	QdbDirectory contents = {.kind = QDB_DIRECTORY_BLANK};
 
 	if (!is_listed_as_witness(voters) && !qdb_shared->removed && !qdb_describe_copy(&contents) &&
-		(RecoveryInProgress() || qdb_has_user_tables() || execute(other_objects_query, true) > 0))
+		(RecoveryInProgress() || qdb_has_user_tables()))
 	{
 		contents.kind = QDB_DIRECTORY_DATA;
 		(void) qdb_read_seed(contents.cluster_id);
