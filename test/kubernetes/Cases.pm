@@ -56,6 +56,7 @@ sub all
 		{ name => 'older', run => \&Application::older, values => { voters => 1 } },
 		{ name => 'corrected', run => \&correct_values, values => { voters => 2, witness => { enabled => $true } } },
 		{ name => 'rendered', run => \&lower_rendered_voters, values => { voters => 5 } },
+		{ name => 'all_volumes', run => \&delete_all_volumes, values => {} },
 		{ name => 'settings', run => \&change_settings, values => {} },
 		{ name => 'witness', run => \&witness, values => { voters => 2, witness => { enabled => $true } } },
 		{ name => 'routers', run => \&routers, values => { router => { replicas => 2 } } },
@@ -269,6 +270,23 @@ sub delete_two_volumes
 	return;
 }
 
+sub delete_all_volumes
+{
+	my ($db) = @_;
+	$db->install;
+	$db->ctl(qw(wait --for=condition=Complete job/db-create-1 --timeout=5m));
+	stop_all($db);
+	$db->ctl(qw(delete pvc), map { "data-db-$_" } 0 .. 2);
+	$db->scale(3);
+	$db->upgrade;
+	$db->await_log('db-0', qr/create_cluster[.]signal/);
+	ok(!grep({ Release::is_ready($_) } $db->pods), 'blank pods create no second cluster');
+	$db->ctl(qw(exec db-0 -- quantadb-create-cluster));
+	$db->settle;
+	is($db->sql($db->primary, q{SELECT to_regclass('written') IS NULL}), 't', 'until a person permits it');
+	return;
+}
+
 sub scale
 {
 	my ($db) = @_;
@@ -371,8 +389,10 @@ sub lower_rendered_voters
 		attempt(kubectl_command($db->{namespace}, qw(apply --filename=- --prune --prune-allowlist=core/v1/Service --selector=app.kubernetes.io/instance=db)),
 			$objects) // die $@;
 	};
+	$db->set(createCluster => $true);
 	$apply->();
 	$db->settle;
+	$db->set(createCluster => undef);
 	$db->sql($db->primary, 'CREATE TABLE written (client int, n int)');
 	$db->under_writes(sub {
 		$db->set(voters => 3);

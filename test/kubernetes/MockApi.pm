@@ -16,6 +16,7 @@ use YAML::XS qw(Load);
 my %kinds = (
 	v1 => [qw(ConfigMap PersistentVolumeClaim Pod Secret Service ServiceAccount)],
 	'apps/v1' => [qw(Deployment StatefulSet)],
+	'batch/v1' => ['Job'],
 	'policy/v1' => ['PodDisruptionBudget'],
 	'rbac.authorization.k8s.io/v1' => [qw(Role RoleBinding)]);
 my %kind_of = map { lc($_) . 's' => $_ } map { @$_ } values %kinds;
@@ -38,7 +39,10 @@ sub answer
 	open(my $log, '>>', "$self->{directory}/requests") or die "could not open the log: $!\n";
 	print {$log} "$key\n";
 	close $log;
-	return $name ? retrieve("$self->{directory}/objects")->{$key} : { kind => "$kind_of{$plural}List", apiVersion => $version, items => [] };
+	my $objects = retrieve("$self->{directory}/objects");
+	return $objects->{$key} if $name;
+	return { kind => "$kind_of{$plural}List", apiVersion => $version,
+		items => [ @$objects{ grep { m{^$kind_of{$plural}/} } keys %$objects } ] };
 }
 
 sub serve

@@ -79,7 +79,8 @@ my %everything = (
 		repository => { type => 's3', 's3-bucket' => 'b', 'storage-port' => 8333, 'storage-verify-tls' => $false } },
 	restore => { from => 'old', time => '2026-03-01 12:00:00+00' },
 	networkPolicy => { enabled => $true, monitoring => [ { namespaceSelector => {} } ] },
-	monitoring => { podMonitor => $true, alerts => $true, labels => { release => 'prometheus' } },
+	monitoring => { podMonitor => $true, alerts => $true, tokenSecret => 'token',
+		labels => { release => 'prometheus' } },
 	service => { sessionAffinity => 'ClientIP' },
 	enabled => $true,
 	podAntiAffinity => 'required',
@@ -181,6 +182,21 @@ my $halted = render(%sleep, replicas => 0);
 is_deeply([ parameters($halted, 'router')->{'quantadb.wake_command'}, $halted->{'Role/db-router'}{rules} ], [ '', [] ],
 	'with replicas=0, the router has neither a command nor the right to wake the cluster');
 
+# ---- the first start ----
+
+my %scraped = (auth => { password => 'a', clusterSecret => 'x' x 22 }, monitoring => { podMonitor => $true });
+my $first = render(%scraped, createCluster => $true, networkPolicy => { enabled => $true });
+my $job = pod($first, 'Job/db-create-1');
+is_deeply([ $job->{spec}{securityContext}, $job->{spec}{containers}[0]{securityContext} ],
+	[ pod($first)->{spec}{securityContext}, pod($first)->{spec}{containers}[0]{securityContext} ],
+	'on request, a Job permits the creation of a cluster, and is restricted');
+is_deeply($first->{'NetworkPolicy/db'}{spec}{ingress}[1]{from}[0]{podSelector}{matchLabels}, $job->{metadata}{labels},
+	'the network policy admits it');
+ok(!$job->{metadata}{labels}{'app.kubernetes.io/instance'}, 'nothing takes it for a member');
+is_deeply([ map { $_->{'PodMonitor/db'}{spec}{podMetricsEndpoints}[0]{authorization}{credentials} } $first, $full ],
+	[ map { { name => $_, key => 'token' } } qw(db-monitor-token token) ], 'the PodMonitor sends a token');
+ok($first->{'Secret/db-monitor-token'}{data}{token}, 'which the chart derives if it knows the secret');
+
 # ---- what an application needs ----
 
 sub volume { my ($pod, $name) = @_; return (grep { $_->{name} eq $name } @{ $pod->{spec}{volumes} })[0] }
@@ -272,6 +288,7 @@ for my $case (
 	[ qr/cannot generate secrets/, auth => { password => 'a' } ],
 	[ qr/cannot be combined/, auth => { existingSecret => 'a', password => 'b' } ],
 	[ qr/clusterSecret/, auth => { password => 'a', clusterSecret => 'short' } ],
+	[ qr/set monitoring.tokenSecret/, monitoring => { podMonitor => $true } ],
 	[ qr/must be odd/, voters => 2 ],
 	[ qr/must be odd/, witness => { enabled => $true } ],
 	[ qr/voters/, voters => 11 ],
@@ -323,5 +340,7 @@ like((helm([qw(template 1.db)]))[2], qr/set fullnameOverride/, 'rejected: a rele
 
 is_deeply([ map { parameters(render(replicas => $_), 'server')->{'quantadb_container.replicas'} } 0, 3, 5 ],
 	[ undef, undef, 'db-3, db-4' ], 'the pods know which replicas to ask before they restore a backup');
+like(parameters($plain, 'server')->{'quantadb_container.possible_replicas'},
+	qr/^db-3.db-pods.shop.svc.cluster.local, .* db-31[.][^,]*$/, 'and which an autoscaler can have added');
 
 done_testing();

@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use lib 'test/kubernetes';
+use Digest::SHA qw(sha256_hex);
 use File::Temp qw(tempdir);
 use IPC::Run qw(run);
 use JSON::PP ();
@@ -102,10 +103,54 @@ subtest 'a cluster of 0.3.0' => sub {
 
 done_testing() and exit if $older;
 
-my $new = create($chart, %app);
+my $installed = create($chart, %app);
+my @installation = $api->requests;
+my $new = dclone($installed);
+$new->{'Job/db-create-1'}{status}{succeeded} = 1;
+$new = must(upgrade($new, %app));
+
+subtest 'the permission to create a cluster' => sub {
+	my $jobs = sub { my $objects = must(@_); return join ' ', grep { /^Job/ } keys %$objects };
+	my %plain = (%image, auth => { existingSecret => 'mine' }, tls => { enabled => $false });
+	is($jobs->($installed), 'Job/db-create-1', 'comes with a first installation');
+	is($jobs->($new), '', 'but not with an upgrade');
+	is($jobs->($api->render($chart, { %namespace, %$new }, { %plain, createCluster => $true }, '--is-upgrade')), '',
+		'even if the volumes are lost');
+	is($jobs->(install({}, %plain)), '', 'nor with an installation on old volumes');
+	is($jobs->(create($chart, %plain, %operator)), '', 'nor with the operator');
+	my $corrected = must(upgrade($installed, %app, image => { repository => 'r', tag => 'right' }));
+	my $container = $corrected->{'Job/db-create-1'}{spec}{template}{spec}{containers}[0];
+	is($container->{image}, 'r:right', 'a Job that has not ended gets a corrected image');
+
+	# These programs report that the voter is not ready, and that it has the permission.
+	run([ 'sh', '-c', 'ln -s /bin/false "$0/curl" && ln -s /bin/echo "$0/quantadb-create-cluster"', $scratch ])
+	  or die "could not create the programs\n";
+	my @variables = ("PATH=$scratch:$ENV{PATH}", map { "$_->{name}=$_->{value}" } @{ $container->{env} });
+	run([ 'env', @variables, @{ $container->{command} } ], '>&', \my $output);
+	is($output, "db-0\n", 'it is given to the first voter');
+	run([ 'env', @variables, 'EXPIRES=1', @{ $container->{command} } ], '>&', \$output);
+	like($output, qr/\A.* has expired\n\z/, 'but not after a later rollback');
+};
+
+subtest 'the claim of a replica' => sub {
+	my $started = upgrade({ %$new, map { object('PersistentVolumeClaim', "data-db-$_") } 3, 5 }, %app, replicas => 4);
+	my $map = must($started)->{'ConfigMap/db'};
+	like($map->{data}{'server.conf'}, qr/^quantadb_container.replicas = 'db-3, db-5'$/m,
+		'keeps blank voters from restoring a backup, even without a pod');
+	is($map->{metadata}{annotations}{'quantadb/absent-replicas'}, 'db-5', 'which is recorded for the operator');
+};
+
+subtest 'the token' => sub {
+	my $token = sub { my ($objects) = @_; return secret(must($objects), 'db-monitor-token', 'token') };
+	is($token->($new), sha256_hex('quantadb monitor ' . secret($new, 'db', 'cluster-secret')), "is the image's");
+	my %mine = object('Secret', 'mine');
+	$mine{'Secret/mine'}{data}{'cluster-secret'} = encode_base64("\n new \nold\n", '');
+	is($token->(upgrade({ %$new, %mine }, %app, auth => { existingSecret => 'mine' })),
+		sha256_hex('quantadb monitor new'), "also with the user's Secret");
+};
 
 subtest 'the connection' => sub {
-	is_deeply([ grep { /[*]/ } $api->requests ], [], 'an installation lists nothing');
+	is_deeply([ grep { /[*]/ } @installation ], ['PersistentVolumeClaim/*'], 'an installation lists only the claims');
 	for my $options ([], ['--is-upgrade'])
 	{
 		is(features($api->render($chart, {}, { %app, tls => { enabled => $false } }, @$options)), 'followSecret', "it is noticed in an empty namespace (@$options)");

@@ -145,7 +145,8 @@ subtest 'the policy' => sub {
 		[ router => { replicas => 1 }, sleep => { after => '1h' }, pgHba => "a\n---\nkind: Pod", podAnnotations => { a => 'yes', b => '010', c => '' } ],
 		[ router => { replicas => 1 }, sleep => { after => '1h' }, replicas => 0, app => { database => 'shop', password => 'a' } ],
 		[ voters => 2, witness => { enabled => $true }, router => { replicas => 2 }, networkPolicy => { enabled => $true },
-			monitoring => { podMonitor => $true, alerts => $true }, priorityClassName => 'high', tls => { existingSecret => 'tls' },
+			monitoring => { podMonitor => $true, alerts => $true, tokenSecret => 'token' },
+			priorityClassName => 'high', tls => { existingSecret => 'tls' },
 			backup => { enabled => $true, repository => { type => 's3' } }, nodeSelector => { a => 'b' }, tolerations => [ { key => 'a' } ] ])
 	{
 		my $manifest = $database->(@$values);

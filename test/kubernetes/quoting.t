@@ -94,6 +94,7 @@ sub database_values
 	my $values = fill($schema, $schema, sub { $decorate->('zq' . ++$count) });
 	$values->{$_}{enabled} = $true for qw(backup walStorage networkPolicy), $sleeps ? () : 'witness';
 	$values->{monitoring}{$_} = $true for qw(podMonitor alerts);
+	$values->{createCluster} = $true;
 	$values->{router}{replicas} = 1;
 	$values->{voters} = $sleeps ? 3 : 2;
 	$values->{pgHba} .= "\nlocal all all trust";

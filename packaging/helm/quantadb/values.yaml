@@ -25,9 +25,11 @@ voters: 3
 # The default is the number of voters.  If the chart is rendered without a connection, as by Argo CD,
 # the default for one voter is 3, so that lowering "voters" from 3 leaves a majority.
 replicas: null
-# quantadb.found: auto, copy or never.  With "never", voters that have all lost their volumes wait
-# instead of creating an empty cluster.
+# quantadb.found: auto, copy or never.  With "copy", volumes that were made from snapshots become a cluster.
 found: copy
+# Whether the installation has a Job that permits blank voters, once, to create an empty cluster.  The default is
+# true if Helm finds no volumes.  With "helm template" or Argo CD, set it for the first time only.
+createCluster: null
 
 auth:
   # A Secret with the keys "password" and "cluster-secret".  Without it, the chart creates a Secret
@@ -143,8 +145,8 @@ backup:
   # With "backup", a pod with an empty volume restores the newest backup instead of copying a member.
   seed: member
 
-# Used only while all volumes are empty.  Without auth.followSecret, the restored cluster has the password
-# of its backup, so set auth.existingSecret or auth.password to that one.
+# Used while all volumes are empty, until the restored cluster has a backup of its own.  Without auth.followSecret,
+# that cluster has the password of its backup, so set auth.existingSecret or auth.password to that one.
 restore:
   from: ""                    # NAME or NAME/CLUSTER_ID of a cluster under backup.path
   time: ""                    # such as "2026-03-01 12:00:00+00"; the default is the end of the archive
@@ -161,6 +163,9 @@ monitoring:
   podMonitor: false
   alerts: false               # the rules cover all clusters, so enable them in one release only
   interval: 15s
+  # A Secret whose key "token" the PodMonitor sends.  It is needed only if the chart cannot read auth.existingSecret,
+  # as with Argo CD.  Otherwise the chart puts the token into the Secret NAME-monitor-token.
+  tokenSecret: ""
   labels: {}                  # by which your Prometheus selects these objects
 
 # With "required", two voters never share a node, and a pod waits until a node is free.

@@ -211,6 +211,9 @@ spec:
                   maxLength: 63
                   pattern: "^([A-Za-z0-9][\\w.-]*)?$"
                   type: "string"
+                createCluster:
+                  description: "Whether an installation permits the voters, once, to create an empty cluster. The default is true if Helm finds no volumes. The operator ignores it."
+                  type: "boolean"
                 enabled:
                   description: "Ignored. A parent chart can use it as a condition."
                   type: "boolean"
@@ -290,6 +293,11 @@ spec:
                     podMonitor:
                       description: "Whether the chart creates a PodMonitor."
                       type: "boolean"
+                    tokenSecret:
+                      description: "A Secret whose key token the PodMonitor sends. Without it, the chart creates one."
+                      maxLength: 253
+                      pattern: "^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$"
+                      type: "string"
                   type: "object"
                 networkPolicy:
                   description: "Limits who can reach the pods."
@@ -354,7 +362,7 @@ spec:
                   type: "object"
                   x-kubernetes-preserve-unknown-fields: true
                 restore:
-                  description: "What to restore while all volumes are empty."
+                  description: "What to restore while all volumes are empty, until the restored cluster has a backup of its own."
                   properties:
                     from:
                       description: "NAME or NAME/CLUSTER_ID of a cluster under backup.path."

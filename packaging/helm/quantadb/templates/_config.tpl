@@ -15,7 +15,15 @@ component.  A witness or router has no tables, so it gets only QuantaDB's, TLS a
   {{- range untilStep (int $.Values.voters) (include "quantadb.replicas" $ | int) 1 -}}
     {{- $replicas = printf "%s-%d" (include "quantadb.name" $) . | append $replicas -}}
   {{- end -}}
+  {{- with include "quantadb.absentReplicas" $ }}{{ $replicas = splitList " " . | concat $replicas }}{{ end -}}
   {{- with $replicas }}{{ $_ := join ", " . | set $all "quantadb_container.replicas" }}{{ end -}}
+  {{- /* An autoscaler can add these.  Each name resolves only while its pod exists. */ -}}
+  {{- $name := include "quantadb.name" $ -}}
+  {{- $possible := list -}}
+  {{- range untilStep (int $.Values.voters) 32 1 -}}
+    {{- $possible = printf "%s-%d.%s-pods.%s.svc.%s" $name . $name $.Release.Namespace $.Values.clusterDomain | append $possible -}}
+  {{- end -}}
+  {{- $_ := join ", " $possible | set $all "quantadb_container.possible_replicas" -}}
 {{- end -}}
 {{- if eq (last .) "witness" -}}
   {{- /* Otherwise a witness that is taken out of the list would copy the data, to join as a replica. */ -}}

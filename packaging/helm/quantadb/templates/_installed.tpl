@@ -37,6 +37,23 @@ With a connection, even an empty list is a result.
 {{ if $found }}true{{ end }}
 {{- end }}
 
+{{/* The replicas that have a volume, but are beyond "replicas", separated by spaces.  A stop leaves such volumes. */}}
+{{- define "quantadb.absentReplicas" -}}
+{{- if not (hasKey . "quantadbAbsent") -}}
+  {{- $claims := dict -}}
+  {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
+    {{- $_ := set $claims .metadata.name true -}}
+  {{- end -}}
+  {{- $name := include "quantadb.name" . -}}
+  {{- $pods := list -}}
+  {{- range untilStep (include "quantadb.replicas" . | max .Values.voters | int) 32 1 -}}
+    {{- if printf "data-%s-%d" $name . | hasKey $claims }}{{ $pods = printf "%s-%d" $name . | append $pods }}{{ end -}}
+  {{- end -}}
+  {{- $_ := join " " $pods | set . "quantadbAbsent" -}}
+{{- end -}}
+{{ .quantadbAbsent }}
+{{- end }}
+
 {{/*
 The defaults that are true for this cluster: "tls followSecret", one of these words, or "none".  They are chosen
 once, so that neither an upgrade nor a repair changes them, and are recorded in two annotations.

@@ -5,6 +5,13 @@ metadata:
   {{- if include "quantadb.connected" . }}
   annotations:
     quantadb/defaults: {{ include "quantadb.defaults" . | quote }}
+    {{- with include "quantadb.createJob" . }}
+    quantadb/create-job: {{ quote . }}
+    {{- end }}
+    {{- /* The operator runs Helm again when one of these has lost its claim. */}}
+    {{- with include "quantadb.absentReplicas" . }}
+    quantadb/absent-replicas: {{ quote . }}
+    {{- end }}
   {{- end }}
 data:
   # checks.yaml reads this number at the next upgrade.

@@ -14,6 +14,10 @@ spec:
       path: /metrics
       interval: {{ quote .Values.monitoring.interval }}
       scheme: https
+      authorization:
+        credentials:
+          name: {{ .Values.monitoring.tokenSecret | default (print (include "quantadb.name" .) "-monitor-token") | quote }}
+          key: token
       # The cluster creates its own CA when it starts, so the chart cannot name it.
       tlsConfig: {insecureSkipVerify: true}
 {{- end }}

@@ -13,6 +13,13 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "quantadb.selector" . | nindent 14 }}
+    {{- if include "quantadb.createJob" . }}
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "quantadb.createLabels" . | nindent 14 }}
+      ports: [{port: 5432}, {port: 8432}]
+    {{- end }}
     {{- /* A rule with an empty "from" would admit everyone. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{ include "quantadb.json" . }}

@@ -1,6 +1,7 @@
 {{- /* Each of these templates adds the values that clients depend on to quantadbCopy. */}}
 {{- $_ := set . "quantadbCopy" dict }}
 {{- include "quantadb.authSecret" . }}
+{{- include "quantadb.tokenSecret" . }}
 {{- include "quantadb.appSecret" . }}
 {{- include "quantadb.tlsObjects" . }}
 {{- /* A deleted Secret is restored from this one.  No object of another release has a dot in its name. */}}
