@@ -242,6 +242,27 @@ qdb_add_unlabeled_claims(QdbVisit *visit, json_t *set)
 	return true;
 }
 
+/* After the loss of all voters, deleting such a claim allows a restore.  Only a run of Helm tells the voters. */
+bool
+qdb_observe_absent_replicas(QdbVisit *visit)
+{
+	char	   *pods = qdb_format("%s", TEXT(visit->map, "metadata", "annotations", QDB_ABSENT_ANNOTATION));
+	char	   *rest = NULL;
+
+	for (const char *pod = strtok_r(pods, " ", &rest); pod != NULL; pod = strtok_r(NULL, " ", &rest))
+	{
+		const char *name = qdb_format("data-%s", pod);
+
+		if (qdb_find_named(visit->claims, name) != NULL ||
+			qdb_request("GET", qdb_path("PersistentVolumeClaim", visit->namespace, name), NULL) != NULL)
+			continue;
+		if (qdb_http_status != 404)
+			return false;
+		visit->seen.release.dirty = true;
+	}
+	return true;
+}
+
 void
 qdb_observe_claims(QdbVisit *visit)
 {

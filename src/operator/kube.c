@@ -282,9 +282,9 @@ qdb_owner(const QdbVisit *visit)
 					 "uid", TEXT(visit->resource, "metadata", "uid"), "controller", true);
 }
 
-/* Only the members know their CA, so the certificate is not verified.  The request has no credentials. */
+/* Only the members know their CA, so the certificate is not verified.  The token, which may be empty, only reads. */
 const char *
-qdb_ask_member(const char *address, const char *route)
+qdb_ask_member(const char *address, const char *route, const char *token)
 {
 	Answer		answer = {.limit = MAX_MEMBER_ANSWER};
 	const char *text = NULL;
@@ -295,6 +295,11 @@ qdb_ask_member(const char *address, const char *route)
 	curl_easy_setopt(member, CURLOPT_SSL_VERIFYHOST, 0L);
 	curl_easy_setopt(member, CURLOPT_FORBID_REUSE, 1L);
 	curl_easy_setopt(member, CURLOPT_TIMEOUT_MS, MEMBER_MS);
+	if (token[0] != '\0')
+	{
+		curl_easy_setopt(member, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+		curl_easy_setopt(member, CURLOPT_XOAUTH2_BEARER, token);
+	}
 	code = perform(member, &answer);
 	if (code != CURLE_OK)
 		qdb_fail("could not reach %s: %s", address, curl_easy_strerror(code));

@@ -3,12 +3,14 @@
  * members.c
  *		Ask the members of a cluster for their state, and run SQL on them.
  *
- * The operator has no password and no token.  It reads the public HTTP routes, and runs
- * psql in a pod while a change is in progress.  No text of a resource is part of a command.
+ * The operator has no password.  It reads the status pages with the chart's monitoring token, and
+ * runs psql in a pod while a change is in progress.  No text of a resource is part of a command.
  *
  *-------------------------------------------------------------------------
  */
 #include "operator/operator.h"
+
+#include <openssl/evp.h>
 
 #define MAX_ASKED		3
 #define QUERY_SECONDS	10
@@ -50,7 +52,26 @@ address_of(json_t *pod)
 	return TEXT(pod, "status", "podIP");
 }
 
-/* A network policy can keep us from the port.  The request is then made from within the pod. */
+/* The token is 64 hexadecimal digits, so no other contents of that Secret can reach a header. */
+static void
+read_token(const QdbVisit *visit)
+{
+	QdbMemory  *memory = visit->memory;
+	const char *path = qdb_path("Secret", visit->namespace, qdb_format("%s-monitor-token", NAME(visit->map)));
+	const char *encoded;
+	char		token[2 * sizeof(memory->token)] = "";
+
+	memory->token[0] = '\0';
+	if (visit->map == NULL || visit->seen.npods == 0)
+		return;
+	encoded = TEXT(qdb_request("GET", path, NULL), "data", "token");
+	if (strlen(encoded) < sizeof(token) &&
+		EVP_DecodeBlock((unsigned char *) token, (const unsigned char *) encoded, (int) strlen(encoded)) > 0 &&
+		strspn(token, "0123456789abcdef") == strlen(token))
+		COPY(memory->token, token);
+}
+
+/* A network policy can keep us from the port, and the token can be outdated.  The pod then makes the request. */
 static const char *
 ask(const QdbVisit *visit, int pod, const char *route)
 {
@@ -61,11 +82,11 @@ ask(const QdbVisit *visit, int pod, const char *route)
 
 	if (!visit->seen.pods[pod].running || address_of(visit->pods[pod])[0] == '\0')
 		return NULL;
-	if (!tunnel && (answer = qdb_ask_member(address_of(visit->pods[pod]), route)) != NULL)
-		return answer;
+	if (!tunnel && (answer = qdb_ask_member(address_of(visit->pods[pod]), route, visit->memory->token)) != NULL)
+		return qdb_http_status == 401 || qdb_http_status == 403 ? qdb_exec(visit->pods[pod], 2, command) : answer;
 	if (tunnel || visit->seen.pods[pod].ready)
 		answer = qdb_exec(visit->pods[pod], 2, command);
-	if (answer != NULL && !tunnel && qdb_ask_member(address_of(visit->pods[pod]), "/liveness") == NULL)
+	if (answer != NULL && !tunnel && qdb_ask_member(address_of(visit->pods[pod]), "/liveness", "") == NULL)
 		visit->memory->tunnel_until = qdb_clock() + TUNNEL_SECONDS;
 	return answer;
 }
@@ -96,7 +117,8 @@ find_pod(const QdbVisit *visit, const char *name)
 bool
 qdb_primary_is_unchanged(const QdbVisit *visit)
 {
-	json_t	   *status = parse(qdb_ask_member(visit->memory->primary_address, "/cluster/status"));
+	const QdbMemory *memory = visit->memory;
+	json_t	   *status = parse(qdb_ask_member(memory->primary_address, "/cluster/status", memory->token));
 	json_t	   *reported = AT(visit->resource, "status");
 
 	return has_primary(status) && EQUAL(TEXT(status, "primary"), TEXT(reported, "primary")) &&
@@ -233,6 +255,7 @@ qdb_observe_members(QdbVisit *visit)
 {
 	int			primary;
 
+	read_token(visit);
 	observe_status(visit);
 	if (visit->seen.release.applied.upgrade_from != 0)
 		observe_upgrade(visit);

@@ -256,7 +256,7 @@ observe_objects(QdbVisit *visit)
 	}
 	visit->seen.release.dirty |= visit->edited_set != NULL || visit->map == NULL;
 	qdb_observe_claims(visit);
-	return observe_router_role(visit);
+	return qdb_observe_absent_replicas(visit) && observe_router_role(visit);
 }
 
 /* Someone has deleted an object if there are fewer than after the last run of Helm. */

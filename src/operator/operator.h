@@ -33,6 +33,9 @@
 /* On a claim: the size that the operator has last asked for. */
 #define QDB_SIZE_ANNOTATION QDB_GROUP "/size"
 
+/* On the ConfigMap: the replicas that had a claim but no pod, and for which blank voters wait. */
+#define QDB_ABSENT_ANNOTATION "quantadb/absent-replicas"
+
 /* With this parameter, packaging/container/initialize.sh exits with this status instead of running initdb. */
 #define QDB_GUARD_PARAMETER "quantadb_operator.existed"
 #define QDB_NO_DATA_STATUS	66
@@ -54,6 +57,7 @@ typedef struct QdbMemory
 	time_t		visit_at;
 	time_t		look_at;		/* until then, a visit only asks the primary */
 	char		primary_address[48];
+	char		token[65];		/* for the members' status pages, or empty */
 	time_t		backups_at;
 	time_t		tunnel_until;	/* the pods' HTTP port cannot be reached */
 	time_t		waiting_since;	/* without a step, or 0 */
@@ -120,7 +124,7 @@ extern json_t *qdb_list_metadata(const char *kind, const char *namespace, const 
 extern bool qdb_patch(const char *kind, json_t *object, const json_t *patch);
 extern bool qdb_delete(const char *kind, json_t *object, const char *propagation);
 extern json_t *qdb_owner(const QdbVisit *visit);	/* as ownerReferences */
-extern const char *qdb_ask_member(const char *address, const char *route);
+extern const char *qdb_ask_member(const char *address, const char *route, const char *token);
 
 /* ---- exec.c ---- */
 
@@ -158,6 +162,7 @@ extern bool qdb_claims_can_follow(const QdbVisit *visit, json_t *rendered_set);
 extern json_t *qdb_claim_sizes(json_t *set);
 extern bool qdb_has_claim_sizes(json_t *set, json_t *sizes);
 extern bool qdb_add_unlabeled_claims(QdbVisit *visit, json_t *set);
+extern bool qdb_observe_absent_replicas(QdbVisit *visit);
 extern void qdb_observe_claims(QdbVisit *visit);
 extern bool qdb_grow_claim(const QdbVisit *visit, const char *name, const char *size, bool dry_run);
 extern bool qdb_cancel_growth(const QdbVisit *visit);

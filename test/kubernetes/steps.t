@@ -6,6 +6,7 @@ use Digest::SHA qw(sha256_hex);
 use File::Temp qw(tempdir);
 use IPC::Run qw(run);
 use JSON::PP qw(decode_json);
+use MIME::Base64 qw(encode_base64);
 use Storable qw(dclone);
 use Test::More;
 
@@ -20,8 +21,9 @@ run([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc test/kubernetes/turn.c -o), "$scr
 	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member exec)),
 	(grep { !/main/ } glob 'src/operator/*.c src/core/operator/*.c'), split ' ', $flags ]) or die "could not compile\n";
 
-# This helm prints $RELEASE in a dry run, and otherwise keeps its values.
+# This helm prints $RELEASE in a dry run, names the chart of a release, and otherwise keeps its values.
 my $mock = qq(#!/bin/sh\n[ -n "\$RELEASE" ] || kill -9 \$\$\ncase "\$*" in *--dry-run*\) printf %s "\$RELEASE" ;; *\) cat >"$scratch/values" ;; esac\n);
+$mock =~ s/^(?=case)/[ "\$1" != get ] || exec echo '{"chart": "quantadb"}'\n/m;
 run(['cat'], \$mock, '>', "$scratch/helm") and chmod 0755, "$scratch/helm" or die "could not write $scratch/helm\n";
 local $ENV{PATH} = "$scratch:$ENV{PATH}";
 
@@ -106,6 +108,32 @@ subtest 'an empty cluster' => sub {
 	is($result->{bodies}[0]{data}{'server.conf'}, "a = 'b'\n$guard", 'the new cluster is guarded');
 	is_deeply([ @{ $result->{status} }{qw(clusterId lastBackup)} ], [ 'two', undef ], 'has its own status');
 	like($result->{events}, qr{Warning/NewCluster}, 'and causes a warning');
+};
+
+subtest 'a cluster that is older than its resource' => sub {
+	my $world = { %{ world() }, Pod => [] };
+	$world->{resource}{status} = {};
+	$world->{ConfigMap}[0]{data}{'server.conf'} = "a = 'b'\n";
+	delete $world->{revisions}[0]{metadata}{labels}{'operator.quantadb/applied'};
+	is(turn($world)->{status}{clusterId}, 'unknown', 'has existed if Helm has installed it');
+	@$world{qw(revisions StatefulSet ConfigMap)} = ([], [], []);
+	is(turn($world)->{status}{clusterId}, 'unknown', 'or if it has left a claim');
+	is(turn({ %$world, PersistentVolumeClaim => [] })->{status}{clusterId}, undef, 'but not otherwise');
+};
+
+subtest 'the claim of a replica without a pod' => sub {
+	my $world = world();
+	$world->{ConfigMap}[0]{metadata}{annotations}{'quantadb/absent-replicas'} = 'db-1';
+	ok(!turn({ %$world, unlabeled => { 'data-db-1' => {} } })->{values}, 'needs no step');
+	ok(turn($world)->{values}, 'until it is deleted, so that the voters stop waiting for it');
+};
+
+subtest 'members that require a token' => sub {
+	my $world = { %{ world() }, token => 'a' x 64 };
+	my $secrets = { 'db-monitor-token' => { data => { token => encode_base64($world->{token}, '') } } };
+	like(turn({ %$world, secrets => $secrets })->{Ready}, qr/^True/, "get the chart's");
+	$world->{programs}{'db-0'}{curl} = $json->encode($world->{member});
+	like(turn($world)->{Ready}, qr/^True/, 'or are asked from within their pods');
 };
 
 subtest 'an outdated pod that is not ready' => sub {

@@ -4,6 +4,7 @@
  *
  * Standard input has the objects by kind, the members' answer as "member", and as "refusals" the number of
  * pods that are not admitted.  "unlabeled" has claims by name, and "programs" what those in a pod print.
+ * The members require "token", if it is set.  "secrets" has the contents of Secrets by name.
  * The output has the resulting status, and the writes.
  *
  * Link with --wrap for each function below.
@@ -46,6 +47,8 @@ __wrap_qdb_request(const char *method, const char *path, const json_t *body)
 		qdb_http_status = claim != NULL ? 200 : 404;
 		return claim;
 	}
+	if (EQUAL(method, "GET") && strstr(path, "/secrets/") != NULL)
+		return AT(input, "secrets", strrchr(path, '/') + 1);
 	if (EQUAL(method, "GET"))
 		return strstr(path, "/roles/") != NULL ? AT(input, "Role") : qdb_build("{sO?}", "items", AT(input, "Event"));
 	if (EQUAL(path, qdb_path("Pod", "shop", NULL)) && NUMBER(input, "refusals") > 0)
@@ -71,8 +74,11 @@ __wrap_qdb_delete(const char *kind, json_t *object, const char *propagation)
 }
 
 const char *
-__wrap_qdb_ask_member(const char *address, const char *route)
+__wrap_qdb_ask_member(const char *address, const char *route, const char *token)
 {
+	qdb_http_status = EQUAL(token, TEXT(input, "token")) ? 200 : 401;
+	if (qdb_http_status != 200)
+		return "{}";
 	return EQUAL(route, "/metrics") ? TEXT(input, "metrics") : TEXT(input, "member");
 }
 

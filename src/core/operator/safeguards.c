@@ -50,6 +50,19 @@ qdb_pods_to_keep(const QdbSeen *seen)
 	return LARGER(LARGER(recorded, objects->replicas), SMALLER(listed, pods_that_may_vote(seen)));
 }
 
+/* A release that Helm has installed, or claims without a release, were there before this resource. */
+static bool
+was_found(const QdbSeen *seen)
+{
+	const QdbSeenObjects *objects = &seen->objects;
+
+	if (objects->voters > 0 || objects->exists)
+		return seen->release.exists && !seen->release.known;
+
+	/* Whoever deletes both a resource and its claims wants to begin again. */
+	return !seen->release.exists && objects->claimed_pods > 0 && objects->deleted_claim[0] == '\0';
+}
+
 const char *
 qdb_existing_cluster(const QdbSeen *seen)
 {
@@ -59,7 +72,8 @@ qdb_existing_cluster(const QdbSeen *seen)
 		return seen->cluster.last_id;
 
 	/* Operator 0.4.0 has recorded only the version.  A resource that was created again has no status. */
-	return QDB_KEEPS(QDB_OPERATOR_RULE_REMEMBER, seen->cluster.postgres != 0 || seen->objects.guarded) ? "unknown" : "";
+	return QDB_KEEPS(QDB_OPERATOR_RULE_REMEMBER,
+					 seen->cluster.postgres != 0 || seen->objects.guarded || was_found(seen)) ? "unknown" : "";
 }
 
 bool
