@@ -16,4 +16,5 @@ perl test/kubernetes/chart.t
 perl test/kubernetes/quoting.t
 perl test/kubernetes/lookup.t
 perl test/kubernetes/steps.t
+perl test/kubernetes/restore.t
 exec perl test/kubernetes/operator.t
