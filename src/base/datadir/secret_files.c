@@ -143,7 +143,8 @@ move_raft(const char *folder, const char *from_name, const char *to_name, int el
 		const char *from = psprintf("%s/%s%s", folder, from_name, raft_suffixes[i]);
 
 		if (is_directory(from) &&
-			!(move(from, psprintf("%s/%s%s", folder, to_name, raft_suffixes[i]), elevel) && sync_directory(folder, elevel)))
+			!(move(from, psprintf("%s/%s%s", folder, to_name, raft_suffixes[i]), elevel) &&
+			  sync_directory(folder, elevel)))
 			return;
 	}
 }
