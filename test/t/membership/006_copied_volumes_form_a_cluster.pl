@@ -76,6 +76,9 @@ $c->configure($_, 'quantadb.found = copy') for $c->all;
 # ---- across a failover ----
 # The old primary has the highest position, but on the old timeline and with a commit that no other
 # node has.  The position of the slot changes after the standbys' last restartpoint.
+$c->sql($primary, $_)
+  for "SELECT pg_drop_replication_slot('consumer')",
+  "SELECT pg_create_logical_replication_slot('consumer', 'pgoutput')";
 my $old = $primary;
 my @others = $c->all_but($old);
 QuantaCluster::halt($c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver')) for @others;
