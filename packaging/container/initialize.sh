@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # the variables of the other parts
+# shellcheck shell=bash disable=SC2154,SC2030,SC2031 # the variables of the other parts; PGDATA in a subshell
 #
 # initialize.sh
 #	Part of the entrypoint: creates the contents of a data directory, with initdb or from a backup.
@@ -143,6 +143,16 @@ restore_backup() {	# whether one is required
 	return $status
 }
 
+# The backup may predate the checksums, or have no objects.  Either would keep the server from creating the cluster.
+prepare_restored_data() {
+	local disabled='Data page checksum version: *0'
+	if ! refuses_checksums && LC_ALL=C pg_controldata "$staged" | grep -x "$disabled" >/dev/null; then
+		say "enabling data checksums, which the backup lacks"
+		pg_checksums --enable --no-sync --pgdata "$staged" || say "warning: could not enable data checksums"
+	fi
+	touch "$permission"
+}
+
 # No password is required, because a clone usually replaces this directory.
 create_blank_directory() {
 	begin_contents
@@ -166,6 +176,7 @@ create_filled_directory() {	# whether a new database is permitted
 	backups_enabled || ! $existed || refuse_empty_cluster
 	begin_contents
 	if restore_backup $existed; then
+		prepare_restored_data
 		install_staged_contents
 	elif ! $1; then
 		return_to_blank_directory

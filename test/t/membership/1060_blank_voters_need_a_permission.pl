@@ -37,13 +37,19 @@ $c->kill_all($_) for $c->all;
 $_->finish for @containers;
 remove_tree($c->node($_)->{data}) for $c->all;
 
-# The store of this stand-in has no backup.
+# The store of this stand-in has no backup, or that of an empty database without checksums.
 make_path("$c->{dir}/stand_ins");
-QuantaCluster::append_file("$c->{dir}/stand_ins/quantadb-backup", qq{#!/bin/sh\n[ "\$1" != restore ] || exit 3\n});
+QuantaCluster::append_file("$c->{dir}/stand_ins/quantadb-backup", <<~'END');
+	#!/bin/sh -e
+	[ "$1" = restore ] || exit 0
+	[ -n "$HAS_BACKUP" ] || exit 3
+	initdb --no-sync --locale=C --username=postgres --data-checksums "$2"
+	pg_checksums --no-sync --disable "$2"
+	END
 chmod(0755, "$c->{dir}/stand_ins/quantadb-backup") or die "could not change a mode: $!";
 $c->create_first($other);
-my $container = $c->start_container($founder, QUANTADB_BACKUP => 'on',
-	PATH => "$c->{dir}/stand_ins:$ENV{PG_BINDIR}:$ENV{PATH}");
+my %backups = (QUANTADB_BACKUP => 'on', PATH => "$c->{dir}/stand_ins:$ENV{PG_BINDIR}:$ENV{PATH}");
+my $container = $c->start_container($founder, %backups);
 $c->wait_for(sub { $c->log_of($founder) =~ /looks for a backup.*bootstrap: all listed servers are blank; if/s },
 	180, 'the container has found no backup');
 $c->await_reason($founder, $waiting, 'after the loss of all volumes, the voters wait again');
@@ -55,5 +61,16 @@ $container = $c->start_container($founder);
 $c->wait_for(sub { ($c->http($other, '/readiness'))[0] == 200 }, 180, 'the cluster forms');
 is(permissions(), 0, "the operator's permission is used up too");
 $c->stop($_) for $other, $founder;
+$container->finish;
+
+remove_tree($c->node($founder)->{data});
+$c->node($founder)->{extra} = "quantadb.voters = '" . $c->entry($founder) . "'";
+my $start = length $c->log_of($founder);
+$container = $c->start_container($founder, %backups, HAS_BACKUP => 1);
+my $step;
+my $after_restore = qr/looks for a backup.*?bootstrap: (creating|cannot create|all listed)/s;
+$c->wait_for(sub { ($step) = substr($c->log_of($founder), $start) =~ $after_restore }, 180, 'a backup is restored');
+is($step, 'creating', 'a restored backup becomes a cluster, even if it is blank and had no checksums');
+$c->stop($founder);
 $container->finish;
 done_testing();

@@ -82,6 +82,7 @@ sub fill_with
 	my $script = <<~'END';
 		for part in environment configuration initialize; do . "$0/$part.sh"; done
 		for step in begin_contents install_staged_contents write_configuration finish_contents; do eval "$step() { :; }"; done
+		prepare_restored_data() { :; }
 		run_initdb() { echo initdb; }
 		return_to_blank_directory() { echo blank; }
 		with_user_name() { return "$STATUS"; }
