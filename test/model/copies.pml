@@ -26,6 +26,7 @@ byte		kept_from;			/* the witness has the WAL between these two */
 byte		kept_to;
 byte		primary_view;		/* of has, from a heartbeat */
 byte		witness_view;
+byte		copied;				/* an earlier primary_view, on the primary's disk */
 
 #ifdef UNKNOWN_HAS_ALL
 #define NEEDED		(witness_view == UNKNOWN -> kept_to : witness_view)
@@ -38,7 +39,7 @@ byte		witness_view;
 #define MAY_REMOVE	(kept_from < NEEDED)
 #endif
 
-#define ASSUMED		(primary_view == UNKNOWN -> kept_from : primary_view)
+#define ASSUMED		(primary_view == UNKNOWN -> (copied > kept_from -> copied : kept_from) : primary_view)
 #ifdef ANY_WITNESS
 #define CONNECTS	true
 #else
@@ -64,6 +65,7 @@ end:
 	:: atomic { has < written -> has++ }
 	:: atomic { kept_to < written -> kept_to++ }
 	:: primary_view = has
+	:: atomic { primary_view != UNKNOWN -> copied = primary_view }
 	:: witness_view = has
 	:: witness_view = UNKNOWN
 	:: atomic { !has_gap -> primary_view = UNKNOWN }

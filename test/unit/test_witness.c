@@ -138,11 +138,13 @@ witness_releases_commits_within_half_of_its_limit(void)
 	QdbAck		voter = {2, 5000};
 
 	make_cluster_with_witness();
-	CHECK(qdb_witness_limit(&voter, 1, 4000, 2000, 100).lsn == 6000);
-	CHECK(qdb_witness_limit(&voter, 1, 5100, 2000, 100).lsn == 5000);
-	CHECK(qdb_witness_limit(&voter, 0, 4000, 2000, 100).lsn == UINT64_MAX);
+	CHECK(qdb_witness_limit(&voter, 1, 0, 4000, 2000, 100).lsn == 6000);
+	CHECK(qdb_witness_limit(&voter, 1, 0, 5100, 2000, 100).lsn == 5000);
+	CHECK(qdb_witness_limit(&voter, 0, 0, 4000, 2000, 100).lsn == UINT64_MAX);
 	voter.lsn = 0;
-	CHECK(qdb_witness_limit(&voter, 1, 4000, 2000, 100).lsn == 5000);
+	CHECK(qdb_witness_limit(&voter, 1, 0, 4000, 2000, 100).lsn == 5000);
+	CHECK(qdb_witness_limit(&voter, 1, 3000, 4000, 2000, 100).lsn == 5000);
+	CHECK(qdb_witness_limit(&voter, 1, 4500, 4000, 2000, 100).lsn == 5500);
 	CHECK(qdb_quorum_within_limit(&s, acks, 2, 6000) == 6000);
 	CHECK(qdb_quorum_within_limit(&s, acks, 3, 6000) == 8800);
 }

@@ -26,6 +26,8 @@
 
 #define WAIT_PATH		QDB_DIR "/awaits_learner"
 #define WAIT_FORMAT		"format=1\n"
+#define COPIED_PATH		QDB_DIR "/copied"
+#define COPIED_FORMAT	"format=1\nlsn=%X/%X\n"
 #define RETRY_US		(10 * 1000 * 1000)
 
 /* A learner of an earlier release is about to be restarted for its upgrade, which must not stop commits. */
@@ -134,6 +136,34 @@ qdb_keep_for_voters(XLogRecPtr from)
 	return qdb_witness_keeps_from(qdb_co.state, voters, n, from, wal_segment_size);
 }
 
+/*
+ * Returns a position that all these voters had reached, or 0.  It is stored now and then, because a voter that stays
+ * away after a restart of this node would otherwise seem to lack all that the witness keeps.
+ */
+static XLogRecPtr
+track_copied(const QdbAck *voters, size_t n, uint64 retention)
+{
+	static bool loaded = false;
+	static XLogRecPtr copied = InvalidXLogRecPtr;
+	XLogRecPtr	least = PG_UINT64_MAX;
+	char		text[64] = "";
+	uint32		high;
+	uint32		low;
+
+	if (!loaded && qdb_read_file(COPIED_PATH, text, sizeof(text) - 1) > 0 &&
+		sscanf(text, COPIED_FORMAT, &high, &low) == 2)
+		copied = (uint64) high << 32 | low;
+	loaded = true;
+	for (size_t i = 0; i < n; i++)
+		least = Min(least, voters[i].lsn);
+	if (n > 0 && least != InvalidXLogRecPtr && (least < copied || least - copied >= retention / 8))
+	{
+		copied = least;
+		(void) qdb_write_file(COPIED_PATH, text, snprintf(text, sizeof(text), COPIED_FORMAT, LSN_FORMAT_ARGS(copied)));
+	}
+	return copied;
+}
+
 /* This node's own limit counts too, because the voter catches up from its WAL. */
 static QdbAck
 find_witness_limit(void)
@@ -143,6 +173,7 @@ find_witness_limit(void)
 	size_t		n = list_other_data_voters(voters);
 	uint64		retention_mb = qdb_wal_retention_limit_mb;
 	XLogRecPtr	kept_from = InvalidXLogRecPtr;
+	XLogRecPtr	copied;
 
 	for (const QdbMember *member = state->members; member < state->members + state->nmembers; member++)
 	{
@@ -154,7 +185,10 @@ find_witness_limit(void)
 		if (peer->retention_mb != 0)
 			retention_mb = Min(retention_mb, peer->retention_mb);
 	}
-	return qdb_witness_limit(voters, n, kept_from, retention_mb * 1024 * 1024, wal_segment_size);
+	copied = track_copied(voters, n, retention_mb << 20);
+	if (state->ngrants > 0)
+		copied = Min(copied, state->grants[state->ngrants - 1].fork);
+	return qdb_witness_limit(voters, n, copied, kept_from, retention_mb << 20, wal_segment_size);
 }
 
 /* Every member keeps this current, so that it applies from the moment of a promotion. */

@@ -102,15 +102,17 @@ qdb_witness_keeps_from(const QdbState *state, const QdbAck *voters, size_t n, ui
 	return state->settings.async || qdb_is_majority(state, within, nwithin) ? from : least;
 }
 
-/* A voter whose position is unknown may need all that the witness has. */
+/* A voter whose position is unknown may need all that the witness has, except what it had copied earlier. */
 QdbAck
-qdb_witness_limit(const QdbAck *voters, size_t n, uint64_t kept_from, uint64_t retention, uint32_t segment_size)
+qdb_witness_limit(const QdbAck *voters, size_t n, uint64_t copied, uint64_t kept_from, uint64_t retention,
+				  uint32_t segment_size)
 {
+	uint64_t	assumed = copied > kept_from ? copied : kept_from;
 	QdbAck		limit = {0, UINT64_MAX};
 
 	for (size_t i = 0; i < n; i++)
 	{
-		uint64_t	end = voters[i].lsn != 0 ? voters[i].lsn : kept_from;
+		uint64_t	end = voters[i].lsn != 0 ? voters[i].lsn : assumed;
 		uint64_t	upto = qdb_is_before_kept_wal(end, kept_from, segment_size) ? end : end + retention / 2;
 
 		if (upto < limit.lsn)

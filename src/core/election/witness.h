@@ -53,8 +53,8 @@ extern uint64_t qdb_witness_keeps_from(const QdbState *state, const QdbAck *vote
 									   uint32_t segment_size);
 
 /* Returns the position up to which a witness can release commits, and the voter that is the reason. */
-extern QdbAck qdb_witness_limit(const QdbAck *voters, size_t n, uint64_t kept_from, uint64_t retention,
-								uint32_t segment_size);
+extern QdbAck qdb_witness_limit(const QdbAck *voters, size_t n, uint64_t copied, uint64_t kept_from,
+								uint64_t retention, uint32_t segment_size);
 
 /* The quorum LSN if no witness had acknowledged more than limit. */
 extern uint64_t qdb_quorum_within_limit(const QdbState *state, const QdbAck *acks, size_t n, uint64_t limit);
