@@ -23,6 +23,7 @@ readonly stanza=db
 readonly no_backup=3
 readonly original_file=cloned_from	# in a clone: the place of the backups that it came from
 readonly doubtful_file=quantadb.doubtful_copy	# see src/failover/database_copy.c
+readonly request_file=restored_for	# in a restored cluster: the source and the time that were asked for
 readonly checked_file=quantadb/archive_checked	# the place and timeline for which a base backup was last looked for
 readonly needed_file=quantadb/backup_needed	# a place that lacks one; the coordinator takes the file as a request
 readonly id_pattern='[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}'
@@ -264,7 +265,7 @@ ask_member() {	# query
 describe_restore_request() { echo "${QUANTADB_RESTORE_FROM:-}@${QUANTADB_RESTORE_TIME:-}"; }
 
 backup() {
-	local info last_full libraries history type=incr path exclude=()
+	local info last_full libraries history type=incr path exclude=() request=()
 	remove_abandoned_copy
 	info=$(backrest --output=json info)
 	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
@@ -283,8 +284,8 @@ backup() {
 	[ ! -e lost+found ] || exclude+=(--exclude=lost+found)
 	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
 	libraries=$(ask_member 'SHOW shared_preload_libraries')
-	backrest --type=$type --annotation="shared_preload_libraries=$libraries" \
-		--annotation="restore_request=$(describe_restore_request)" "${exclude[@]}" backup
+	[ ! -s "$request_file" ] || request=(--annotation="restore_request=$(<"$request_file")")
+	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${request[@]}" "${exclude[@]}" backup
 	# The timeline may have begun while WAL went elsewhere, and a seed that lacks its history would be cloned.
 	history=$(ask_member "SELECT upper(lpad(to_hex(timeline_id), 8, '0')) || '.history' FROM pg_control_checkpoint()")
 	[[ ! -e pg_wal/$history || -e pg_wal/archive_status/$history.ready ]] || backrest archive-push "pg_wal/$history"
@@ -832,6 +833,10 @@ restore() {	# directory
 	if [ "${source%/*}" != "$QUANTADB_CLUSTER_NAME" ]; then
 		echo "$prefix/${source%/*}" >"$directory/$original_file"
 		sync "$directory/$original_file"
+	fi
+	if [ -n "${QUANTADB_RESTORE_FROM:-}$target" ]; then
+		describe_restore_request >"$directory/$request_file"
+		sync "$directory/$request_file"
 	fi
 	sync "$directory"
 	if [ -s "$work/subscriptions" ]; then

@@ -71,5 +71,7 @@ is(restored('copy', 'db', $time), 'copy 2', 'also from a backup that does not re
 
 store('db', 3, 70, "\@$time");
 is(restored('db', '', $time), 'db 3', 'a cluster that has gone back in time under its own name does so only once');
+store('db', 3, 70);
+like(restored('db', '', $time), qr/^db 1$/, 'but does so if the values are new');
 
 done_testing();
