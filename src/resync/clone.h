@@ -75,6 +75,7 @@ typedef struct QdbClone
 	QdbPageCheck pages;
 	bool		resumed;		/* relations before state.offset are here */
 	bool		whole;			/* borrowing files has failed */
+	bool		lacks_room;		/* for the whole copy that enables checksums */
 	bool		borrows;		/* this attempt may */
 	Oid			flushed;		/* the database whose buffers were written
 								 * last */

@@ -169,6 +169,16 @@ add_need(FileSink *sink, Oid tablespace, uint64 bytes)
 	sink->needs[i].bytes += bytes;
 }
 
+/* A member must get its data back, even if it then still has no checksums. */
+static bool
+resort_to_borrowing(QdbClone *clone)
+{
+	if (clone->joining || clone->borrows)
+		return false;
+	clone->lacks_room = true;
+	return qdb_clone_may_borrow(clone);
+}
+
 static bool
 check_space(FileSink *sink)
 {
@@ -183,12 +193,17 @@ check_space(FileSink *sink)
 		if (statvfs(path, &vfs) != 0)
 			continue;			/* in place: counted below by the copying */
 		available = (uint64) vfs.f_bavail * vfs.f_frsize;
-		if (available < sink->needs[i].bytes + SPARE_BYTES)
-			return qdb_clone_refuse(sink->clone,
-									"The existing data is kept until the clone is complete, so both must fit. Free some disk space and join again.",
-									"not enough disk space: the clone needs %llu MB in \"%s\", but only %llu MB are free",
-									(unsigned long long) ((sink->needs[i].bytes + SPARE_BYTES) >> 20), path,
-									(unsigned long long) (available >> 20));
+		if (available >= sink->needs[i].bytes + SPARE_BYTES)
+			continue;
+		if (resort_to_borrowing(sink->clone))
+			return qdb_fetch_fail(sink->clone->fetch,
+								  "not enough disk space to enable data checksums, trying again without them");
+		return qdb_clone_refuse(sink->clone,
+								"The existing data is kept until the clone is complete, so both must fit. "
+								"Free some disk space and join again.",
+								"not enough disk space: the clone needs %llu MB in \"%s\", but only %llu MB are free",
+								(unsigned long long) ((sink->needs[i].bytes + SPARE_BYTES) >> 20), path,
+								(unsigned long long) (available >> 20));
 	}
 	return true;
 }

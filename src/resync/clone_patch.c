@@ -115,7 +115,7 @@ qdb_clone_may_borrow(const QdbClone *clone)
 	bool		has_digests = qdb_peer_status(clone->source.member).level > QDB_LEVEL_FIRST;
 
 	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
-		(DataChecksumsEnabled() || !qdb_require_checksums) &&
+		(DataChecksumsEnabled() || !qdb_require_checksums || clone->lacks_room) &&
 		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }
 

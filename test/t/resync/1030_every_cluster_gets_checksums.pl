@@ -3,11 +3,14 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaNet;
 use QuantaProgram qw(quantadb);
 use QuantaVerify qw(file_of read_at write_at);
 use Test::More;
 
-my $c = QuantaCluster->new(n => 3, conf => "autovacuum = off\n");
+my $c = QuantaCluster->new(n => 3, conf => "autovacuum = off\nquantadb.min_free_space = 0\n");
+my $disk = "$c->{dir}/space";
+END { my $code = $?; if ($c) { $c->teardown; system('umount', '-l', $disk) } $? = $code }
 
 sub require_checksums
 {
@@ -37,6 +40,27 @@ like(run('checksums'), qr/^2 .*would not enable.*require_checksums/s, 'and gets 
 require_checksums($_, 'on') for $c->all;
 $c->sql_becomes(1, $listed, 'n1 notice,n2 notice,n3 notice', 'otherwise it lists each member');
 $c->becomes(sub { run('status') }, qr/^0 .*quantadb checksums/s, 'but stays healthy');
+
+# A clone keeps 64 MB free.  The rest is enough for the pages that differ, but not for the table.
+mkdir $disk or die "mkdir: $!";
+QuantaNet::run('mount', '-t', 'tmpfs', '-o', 'size=100m,mode=0700', 'tmpfs', $disk);
+QuantaNet::run('chown', 'postgres:', $disk);
+$c->sql(1, $_) for "CREATE TABLESPACE space LOCATION '$disk'", 'ALTER TABLE t SET TABLESPACE space', 'CHECKPOINT';
+for my $i (2, 3)
+{
+	$c->wait_replayed($i, 1);
+	$c->sql($i, 'CHECKPOINT');
+}
+$c->stop(2);
+$c->remove_old_wal(1, 3);
+my ($free) = QuantaCluster::run_ok(qw(df -B1 --output=avail), $disk) =~ /(\d+)/;
+QuantaNet::run('fallocate', '-l', $free - (65 << 20), "$disk/ballast");
+$c->start(2);
+$c->becomes(sub { $c->log_of(2) }, qr/not enough disk space to enable.*Clone reuses/s,
+	'a member without room for a second copy still gets its clone');
+unlink "$disk/ballast" or die "unlink: $!";
+$c->wait_for(sub { $c->log_of(2) =~ /applying \d+ steps.*Stream connected/s }, 60, 'n2 is cloned');
+$c->wait_complete;
 
 my $file = file_of($c, 3, 'accounts');
 write_at($file, index(read_at($file, 0, 8192), 'IBAN-1000') + 5, '9');
