@@ -134,6 +134,8 @@ sub follow_readme
 		die "n$i: $join: $err" if $err =~ /ERROR/;
 	}
 	$c->becomes(sub { $as_superuser->(1, $check) }, 1, 'the cluster tolerates the failure of one node');
+	like(QuantaCluster::run_ok(@{ $c->node(1)->{enter} }, qw(curl -s --noproxy * localhost:8432/cluster/nodes)),
+		qr/"n3"/, "the runbook's first commands need no token");
 
 	my $shell = QuantaManual->shell($c->{dir});
 	my $as_client = sub { $shell->run('PGPASSWORD=secret ' . ($connect =~ s/\n\z//r) . " -Atqc '$_[0]'") };
