@@ -119,12 +119,6 @@ read_auth_file(const char *path)
 	return file;
 }
 
-char *
-qdb_describe_own_rules(void)
-{
-	return read_auth_file(HbaFileName).rules.data;
-}
-
 static AuthFile
 put_auth_file(StringInfo config, const char *name, const char *path)
 {
@@ -133,6 +127,16 @@ put_auth_file(StringInfo config, const char *name, const char *path)
 	if (!qdb_config_lists(qdb_ignore_differences, name))
 		put_item(config, name, false, psprintf("%d lines, digest %08x", file.nlines, digest_of(file.all.data)));
 	return file;
+}
+
+char *
+qdb_describe_own_rules(void)
+{
+	StringInfoData config;
+
+	initStringInfo(&config);
+	appendStringInfoString(&config, put_auth_file(&config, "pg_hba.conf", HbaFileName).rules.data);
+	return config.data;
 }
 
 /* Includes the parameters that are not compared, such as shared_buffers. */

@@ -62,6 +62,8 @@ only_trust_that_the_primary_lacks_counts(void)
 	CHECK(qdb_config_find_extra_trust(loopback, local, &rule));
 	CHECK(!qdb_config_find_extra_trust(loopback, shared, &rule));
 	CHECK(qdb_config_find_extra_trust("#\t-\thost all all all trust\n", shared, &rule));
+	CHECK(!qdb_config_find_extra_trust("pg_hba.conf\t-\tA\n#\t-\tlocal all all trust\n", "pg_hba.conf\t-\tA\n", &rule));
+	CHECK(qdb_config_find_extra_trust("pg_hba.conf\t-\tA\n#\t-\tlocal all all trust\n", "pg_hba.conf\t-\tB\n", &rule));
 }
 
 static bool

@@ -140,7 +140,11 @@ bool
 qdb_config_find_extra_trust(const char *config, const char *primary, QdbConfigItem *rule)
 {
 	bool		shared = qdb_config_is(primary, QDB_CONFIG_SHARED_RULES, "on");
+	QdbConfigItem file;
 
+	/* The primary sends only the digest of its rules if one is very long, or if there are very many. */
+	if (qdb_config_find(config, "pg_hba.conf", &file) && qdb_config_is(primary, file.name, file.value))
+		return false;
 	while (qdb_config_next(&config, rule))
 	{
 		bool		loopback = ends_with(rule->value, " 127.0.0.1/32 trust") || ends_with(rule->value, " ::1/128 trust");
