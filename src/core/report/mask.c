@@ -164,10 +164,23 @@ qdb_mask_secrets(char *text)
 	return masked;
 }
 
+/* Other names begin in the same way, such as that of the view quantadb_settings. */
+static bool
+calls_setter(const char *text)
+{
+	while ((text = find(text, SETTER)) != NULL)
+	{
+		text += strlen(SETTER);
+		if (!is_one_of(*text, NAME))
+			return true;
+	}
+	return false;
+}
+
 bool
 qdb_sets_webhooks(const char *statement, const char *parameters)
 {
-	return find(statement, SETTER) != NULL &&
+	return calls_setter(statement) &&
 		(find(statement, SETTINGS) != NULL || (parameters != NULL && find(parameters, SETTINGS) != NULL));
 }
 
