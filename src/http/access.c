@@ -80,7 +80,7 @@ is_in_token_file(const char *bearer)
 		if (length >= MIN_TOKEN_LENGTH)
 			found |= length == strlen(bearer) && qdb_same_bytes((const uint8 *) token, (const uint8 *) bearer, length);
 		else if (length > 0)
-			fault = "ignoring a line of fewer than " CppAsString2(MIN_TOKEN_LENGTH) " characters";
+			fault = psprintf("ignoring a line of fewer than %d characters", MIN_TOKEN_LENGTH);
 	}
 	explicit_bzero(text, sizeof(text));
 	log_fault_of_file(fault);

@@ -52,7 +52,8 @@ mask_webhooks(ErrorData *edata, const char *statement)
 		qdb_mask_parameters(edata->detail);
 	if (edata->context != NULL && qdb_sets_webhooks(statement, edata->context))
 		qdb_mask_parameters(edata->context);
-	if (edata->message != NULL && (edata->cursorpos > 0 || edata->internalpos > 0) && qdb_sets_webhooks(statement, NULL))
+	if (edata->message != NULL && (edata->cursorpos > 0 || edata->internalpos > 0) &&
+		qdb_sets_webhooks(statement, NULL))
 		qdb_mask_quotation(edata->message);
 }
 

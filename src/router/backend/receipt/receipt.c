@@ -296,7 +296,7 @@ Datum
 qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
 {
 	ReadLocalXLogPageNoWaitPrivate progress = {false};
-	const QdbState *state = qdb_shared != NULL ? qdb_copy_state() : NULL;
+	const QdbState *state = qdb_shared != NULL ? qdb_copy_state() : palloc0(sizeof(QdbState));
 	XLogReaderState *reader = open_wal(&progress);
 	StringInfoData file;
 	XLogRecPtr	range[2];
@@ -305,7 +305,7 @@ qdb_sql_upgrade_receipts(PG_FUNCTION_ARGS)
 	bool		readable;
 
 	qdb_require_superuser("upgrade the cluster");
-	if (state == NULL || state->upgrade.phase != QDB_UPGRADE_FROZEN)
+	if (state->upgrade.phase != QDB_UPGRADE_FROZEN)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE), errmsg("can export receipts only during an upgrade")));
 	range[0] = export_start(state);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * cancel.c
- *		Pass a cancel request to the session's server or, if its key is unknown here, to the other routers.
+ *		Pass a cancel request to the session's server or, if its key is unknown, to the other routers.
  *
  * A cancel request comes on a connection of its own, which a load balancer can send to any router.  The
  * forwarded request has another request code and is never forwarded again.  A member announces its
