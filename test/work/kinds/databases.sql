@@ -15,6 +15,7 @@ CREATE TABLE public.t AS SELECT generate_series(1, <rows>) AS id;
 VACUUM FULL pg_class;
 VACUUM FREEZE public.t;
 --@ alone
+--@ recover SELECT public.clear_tablespace('<s>') FROM pg_database WHERE datname = '<s>' AND dattablespace = 1663
 --@ unless SELECT FROM pg_database WHERE datname = '<s>' AND dattablespace <> 1663
 --@ canceled UPDATE pg_database SET datconnlimit = -1 WHERE datname = '<s>'
 ALTER DATABASE <s> SET TABLESPACE <s>;
