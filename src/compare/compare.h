@@ -43,7 +43,6 @@ typedef struct QdbSharedCompare
 {
 	/* Each is read and written without a lock; see mark.c. */
 	volatile bool mark_is_stored;
-	volatile bool is_irreplaceable;
 	volatile bool has_unsaved_pages;
 	pg_atomic_uint64 stays_until_us;
 

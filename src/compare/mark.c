@@ -8,7 +8,7 @@
  * remove the file at any time.
  *
  * A marked member refuses queries on user data, and a primary also hands over.  The member can still be elected as
- * the last resort, and it serves clients if all that could replace it are marked too.
+ * the last resort, but serves no clients until an operator removes the mark.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,9 +21,7 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
 #include "base/datadir/marked.h"
-#include "base/status.h"
 #include "cluster/election/election.h"
-#include "core/election/quorum.h"
 
 #define WHY		"quantadb verify has found that its data differs"
 
@@ -110,9 +108,7 @@ qdb_clear_differs_mark(uint64 id)
 const char *
 qdb_why_differs_mark_refuses(bool writes)
 {
-	if ((qdb_read_if_marked && !writes) || (qdb_shared_compare->is_irreplaceable && !RecoveryInProgress()))
-		return NULL;
-	return WHY;
+	return qdb_read_if_marked && !writes ? NULL : WHY;
 }
 
 /* A step-down ends the sessions, and among them can be the one that has yet to report the difference. */
@@ -138,28 +134,11 @@ follow_file(void)
 	}
 }
 
-/* A member may just have lost its mark, so it must have reported one well after this node got its own. */
-static bool
-may_have_successor(int64 marked_us)
-{
-	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
-	{
-		const QdbMember *member = &qdb_co.state->members[i];
-		QdbPeerStatus peer = qdb_peer_status(member->id);
-
-		if (member->id != qdb_co.self.member && qdb_is_data_voter(member) && member->priority > 0 &&
-			(peer.heard_us < marked_us + LOOK_US || strcmp(peer.why_not, WHY) != 0))
-			return true;
-	}
-	return false;
-}
-
 /* In the coordinator.  As a standby, this node would let replay overwrite the pages that it could not save. */
 void
 qdb_act_on_differs_mark(void)
 {
 	static int64 next_look_us = 0;
-	static int64 marked_us = 0;
 	QdbSharedCompare *shared = qdb_shared_compare;
 
 	if (qdb_co.now_us >= next_look_us)
@@ -167,9 +146,6 @@ qdb_act_on_differs_mark(void)
 		next_look_us = qdb_co.now_us + LOOK_US;
 		follow_file();
 	}
-	if (!qdb_is_marked() || marked_us == 0)
-		marked_us = qdb_is_marked() ? qdb_co.now_us : 0;
-	shared->is_irreplaceable = marked_us != 0 && !may_have_successor(marked_us);
 	if (qdb_is_marked() && !RecoveryInProgress() && !shared->has_unsaved_pages &&
 		qdb_co.now_us >= (int64) pg_atomic_read_u64(&shared->stays_until_us))
 		qdb_step_down_for_damage(WHY);

@@ -57,8 +57,9 @@ write_at($map, 0, $new_map);
 
 QuantaCluster::append_file(mark_file(1), '');
 $c->sql_becomes(1, is_avoided(1), 't', 'an operator marks the last member');
-$c->becomes(sub { answer(1, 'INSERT INTO v VALUES (3) RETURNING id') }, 3, 'which stays in service');
+like(answer(1, 'TABLE t'), qr/while it is marked/, 'which refuses queries although no other can take over');
 lift_marks(1, 2, 3);
+is(answer(1, 'INSERT INTO v VALUES (3) RETURNING id'), 3, 'until its mark is removed');
 is(answer(2, 'SELECT count(*) FROM t'), 2, 'n2 answers again');
 
 write_at($file{$_}, 0, $old) for 2, 3;
