@@ -38,6 +38,10 @@ mask_statement(ErrorData *edata)
 		return;
 	}
 	edata->hide_stmt = qdb_mask_secrets(memcpy(copy, debug_query_string, size));
+
+	/* The parser can quote a part of a token that lacks the prefix. */
+	if (edata->hide_stmt && edata->message != NULL && (edata->cursorpos > 0 || edata->internalpos > 0))
+		qdb_mask_quotation(edata->message);
 	if (edata->hide_stmt && edata->elevel >= Max(ERROR, log_min_error_statement))
 		edata->detail_log = psprintf("%s%sThe statement was: %.*s", detail != NULL ? detail : "",
 									 detail != NULL ? "\n" : "", pg_mbcliplen(copy, size - 1, BLCKSZ), copy);

@@ -15,6 +15,7 @@ my ($join, $api, $link) = @tokens;
 my $node = $c->node(1);
 my $db = DBI->connect("dbi:Pg:dbname=postgres;host=$node->{host};port=$node->{sql}", 'postgres', '',
 	{ PrintError => 0, PrintWarn => 0 }) or die DBI->errstr;
+my $digits = '314159265358';
 my $broken = $join =~ s/(?<=^.{40})/\n  /r;
 
 for my $case (
@@ -23,6 +24,7 @@ for my $case (
 	[ 'a line break', "SELECT '$broken'" ],
 	[ 'a syntax error', "SELECT quantadb_revoke_api_token('x' '$api')" ],
 	[ 'a parameter', 'SELECT ?::text::int', $api ],
+	[ 'a token without quotes', 'SELECT qdbapi.e123456789abcdef.' . $digits . 'a' x 20 ],
 	[ 'a dynamic statement', "DO \$\$BEGIN EXECUTE 'SELECT $link'; END\$\$" ],
 	[ "the webhooks' secret", q{SELECT quantadb_set('webhook_secret', 'a ) it''s PLANTED'), 'visible'} ],
 	[ 'a URL', q{SELECT quantadb_set('webhooks', 'PLANTED://example')} ],
@@ -37,7 +39,7 @@ for my $case (
 	my $start = length $c->log_of(1);
 	$db->do($sql, undef, @parameters);
 	my $log = substr($c->log_of(1), $start);
-	my $secrets = join '|', 'PLANTED', map { (split /[.]/)[2] =~ /^(.{12}).*(.{12})$/ } @tokens;
+	my $secrets = join '|', 'PLANTED', $digits, map { (split /[.]/)[2] =~ /^(.{12}).*(.{12})$/ } @tokens;
 	ok($log =~ /\*{5}/ && $log !~ /$secrets/, "$name is masked") or diag($log);
 }
 my $id = (split /[.]/, $join)[1];
