@@ -119,7 +119,7 @@ sub all_tests
 	return @tests;
 }
 
-# A word is the name of a step, a subject, the title of a cluster test, or a regular expression for
+# A word is the name of a step, a subject, the title or number of a cluster test, or a regular expression for
 # the names of cluster tests.  It selects a large test only if it matches no other test.
 sub named
 {
@@ -127,6 +127,7 @@ sub named
 	$word = $earlier_names{$word} // $word;
 	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
 	@found = grep { !$_->{on_18} && ($_->{title} // '') eq $word } @tests if !@found;
+	@found = grep { !$_->{on_18} && $_->{name} =~ /^\Q$word\E_/ } @tests if !@found && $word =~ /^\d+$/;
 	return @found if @found;
 	my $pattern = eval { qr/$word/ } or die "\"$word\" is not a valid regular expression\n";
 	@found = grep { $_->{file} && !$_->{on_18} && $_->{name} =~ $pattern } @tests;
