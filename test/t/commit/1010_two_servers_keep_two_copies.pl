@@ -56,6 +56,7 @@ ok($session->answer, 'commits do not wait for a replica');
 is($c->sql(1, $loss), 'f', 'which can lack them');
 
 $c->start(2);
+$c->sql_becomes(2, q{SELECT role, state FROM quantadb_nodes WHERE name = 'n2'}, 'replica|replica', 'n2 knows its role');
 $c->make_voter(2);
 $c->join_copy($_) for 3, 4;
 $c->make_voter(4);

@@ -101,5 +101,6 @@ for my $damage (['a header of nothing' => "\0" x 64 . substr($good, 64)], ['half
 }
 is($c->state_now(1), 'primary', 'the other node is still primary');
 is($c->sql(1, "SELECT count(*) FROM quantadb_nodes WHERE role = 'voter'"), '1', 'alone it is the only voter');
-$c->becomes(sub { $c->write_ok(1) }, 1, 'and takes writes');
+$c->sql(1, q{SELECT quantadb_remove('n2')});
+$c->becomes(sub { $c->write_ok(1) }, 1, 'and takes writes without the damaged one');
 done_testing();

@@ -69,6 +69,8 @@ await_members($c);
 $c->sql(2, join '', map { "SELECT count(*) FROM $_;" } @vacuumed);
 $c->checkpoint(2);
 
+# Waiting for replay commits asynchronously.  Until that is flushed, rows of nearby transactions get no commit hints.
+$c->sql(2, 'CHECKPOINT');
 my $right = join '|', @rows{@read};
 isnt(counts(2), $right, 'the primary returns wrong rows');
 $c->sql(2, 'CREATE TABLE later ()');
