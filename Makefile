@@ -20,9 +20,9 @@ modules      = 'libmicrohttpd >= 0.9.71' gnutls 'libcurl >= 7.66' 'openssl >= 3'
 override with_llvm = no
 
 # libpq's directory is searched last, because it can have the pg_config.h of another major version.
-# The headers of PostgreSQL 19 use typeof_unqual if the server was compiled as C23.
-PG_CPPFLAGS  = -Isrc -Dtypeof_unqual=__typeof_unqual__ $(RAFT_CFLAGS) $(module_cflags) -idirafter $(includedir) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
-PG_CFLAGS    = -std=gnu11 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
+PG_CPPFLAGS  = -Isrc $(RAFT_CFLAGS) $(module_cflags) -idirafter $(includedir) -DQDB_DASHBOARD_FILE='"src/http/dashboard.html"'
+# The language is C23.  Debian 12 builds its packages with GCC 12, which knows it only as 2x.
+PG_CFLAGS    = -std=gnu2x -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter -Wno-sign-compare \
 	-Wno-missing-field-initializers -Wno-declaration-after-statement -fno-semantic-interposition -MMD -MP
 SHLIB_LINK   = $(RAFT_LIBS) $(module_ldflags) -lssl -lcrypto -llz4 -lzstd -lrt -ldl $(libpq) \
 	-Wl,--version-script=src/exports.map

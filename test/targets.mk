@@ -24,7 +24,7 @@ build/reduced/quantadb.so: build/reduced/omitted.o quantadb.so
 # See test/lib/c/walgen/walgen.h.  The linker takes from the archive only the objects that the module needs.
 build/walgen/walgen.so: $(wildcard test/lib/c/walgen/*) quantadb.so
 	@rm -rf $(@D) && mkdir -p $(@D)
-	$(CC) -r -O1 -fPIC -std=gnu11 -Wall $(CPPFLAGS) -o $(@D)/walgen.o $(filter %.c,$^)
+	$(CC) -r -O1 -fPIC -std=gnu2x -Wall $(CPPFLAGS) -o $(@D)/walgen.o $(filter %.c,$^)
 	$(AR) rcT $(@D)/objects.a $(OBJS)
 	$(CC) $(CFLAGS) -shared -Wl,-Bsymbolic -o $@ $(@D)/walgen.o $(@D)/objects.a \
 		$$(nm $(@D)/walgen.o | sed -n 's/.* __wrap_/-Wl,--wrap=/p')

@@ -19,6 +19,7 @@
 #include "utils/fmgroids.h"
 
 #include "multimaster/ddl_support.h"
+#include "server/executor.h"
 
 #define LETTERS		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 

@@ -16,6 +16,7 @@
 #include "fmgr.h"
 #include "nodes/nodeFuncs.h"
 #include "utils/builtins.h"
+#include "server/executor.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_normal_form);
 

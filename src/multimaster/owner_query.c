@@ -26,6 +26,7 @@
 
 #include "multimaster/rights.h"
 #include "server/checks.h"
+#include "server/executor.h"
 #include "server/statement.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_query_table);

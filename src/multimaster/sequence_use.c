@@ -11,6 +11,7 @@
 #include "nodes/nodeFuncs.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "server/executor.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_sequence_use);
 

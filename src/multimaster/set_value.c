@@ -28,6 +28,7 @@
 
 #include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
+#include "server/executor.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_set_value);
 

@@ -11,6 +11,6 @@ build/bin/quantadb-operator: $(operator_sources) $(wildcard src/operator/*.h src
 	@$(PKG_CONFIG) --exists $(operator_modules) || \
 		{ echo "the operator needs libjansson-dev, libyaml-dev, libcurl4-openssl-dev and libssl-dev" >&2; exit 1; }
 	@mkdir -p $(@D)
-	$(CC) -std=gnu11 -O2 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter \
+	$(CC) -std=gnu2x -O2 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -Wno-unused-parameter \
 		-Wno-missing-field-initializers -fstack-protector-strong -D_GNU_SOURCE -Isrc $(COPT) -o $@ $(operator_sources) \
 		$$($(PKG_CONFIG) --cflags --libs $(operator_modules))

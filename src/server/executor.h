@@ -14,6 +14,7 @@
 #include "parser/analyze.h"
 #include "parser/parser.h"
 #include "utils/fmgroids.h"
+#include "nodes/nodeFuncs.h"
 
 #if PG_VERSION_NUM >= 180000
 #define QDB_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count
@@ -114,6 +115,21 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 #define qdb_is_wait(parsetree)	IsA(parsetree, WaitStmt)
 #else
 #define qdb_is_wait(parsetree)	false
+#endif
+
+/* PostgreSQL 15 declares the callbacks of tree walks with empty parentheses, which mean no parameters in C23. */
+#if PG_VERSION_NUM < 160000
+#define QDB_AS_WALKER(walker)	((bool (*) ()) (pg_funcptr_t) (walker))
+#define QDB_AS_MUTATOR(mutator) ((Node *(*) ()) (pg_funcptr_t) (mutator))
+
+#define expression_tree_walker(node, walker, context) expression_tree_walker(node, QDB_AS_WALKER(walker), context)
+#define raw_expression_tree_walker(node, walker, context) \
+	raw_expression_tree_walker(node, QDB_AS_WALKER(walker), context)
+#define planstate_tree_walker(state, walker, context) planstate_tree_walker(state, QDB_AS_WALKER(walker), context)
+#define query_tree_walker(query, walker, context, flags) query_tree_walker(query, QDB_AS_WALKER(walker), context, flags)
+#define expression_tree_mutator(node, mutator, context) expression_tree_mutator(node, QDB_AS_MUTATOR(mutator), context)
+#define query_tree_mutator(query, mutator, context, flags) \
+	query_tree_mutator(query, QDB_AS_MUTATOR(mutator), context, flags)
 #endif
 
 #endif							/* QDB_SERVER_EXECUTOR_H */

@@ -16,7 +16,7 @@ targets='frames commands comparisons snapshots raft streams compressed transfers
 pg_config=$(scripts/pg_config.sh)
 clang=$(compgen -c clang- | grep -xE "clang-[0-9]+" | sort -V | tail -n 1)
 sources="test/fuzz/fuzz.c test/fuzz/peers.c src/raft/wire.c src/wal/messages.c src/wal/compress.c build/fuzz/body.o"
-flags="-std=gnu11 -g -O1 -Isrc -Itest/fuzz ${RAFT_CFLAGS:-}"
+flags="-std=gnu2x -g -O1 -Isrc -Itest/fuzz ${RAFT_CFLAGS:-}"
 libraries="${RAFT_LIBS:--lraft} -llz4 -lzstd -L$("$pg_config" --pkglibdir) -lpgcommon -lpgport
 	-Wl,--wrap=palloc,--wrap=palloc0,--wrap=pstrdup,--wrap=repalloc,--wrap=pfree"
 mkdir -p build/fuzz

@@ -32,7 +32,7 @@ CORE     = $(wildcard src/core/*/*.c)
 SIM      = $(filter-out test/sim/image.c,$(wildcard test/sim/*.c))
 HEADERS  = $(wildcard src/*/*.h src/*/*/*.h test/sim/*.h) test/sim/Makefile
 
-CFLAGS = -std=gnu11 -g -D_GNU_SOURCE -U_FORTIFY_SOURCE $(FLAGS) -Wall -Wextra -Werror -Wno-unused-parameter \
+CFLAGS = -std=gnu2x -g -D_GNU_SOURCE -U_FORTIFY_SOURCE $(FLAGS) -Wall -Wextra -Werror -Wno-unused-parameter \
 	-Wno-sign-compare -Wno-missing-field-initializers -Wno-clobbered -Wno-maybe-uninitialized -fwrapv -fno-strict-aliasing -fPIC -fno-semantic-interposition -fno-plt \
 	-DQDB_RULE_SWITCHES -I$(shell $(PG_CONFIG) --includedir-server) -Isrc -Itest/sim $(RAFT_CFLAGS)
 

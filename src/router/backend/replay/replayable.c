@@ -28,6 +28,7 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
+#include "server/executor.h"
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
 static bool has_explicit_lock = false;
