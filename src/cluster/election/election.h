@@ -219,6 +219,19 @@ extern void qdb_give_seat_up(const char *why, bool stuck);
 /* True while this node has stepped down but delays its demotion. */
 extern bool qdb_handover_lingers(void);
 
+/* Are the connected members a majority?  Without this node, that means that they can choose alone. */
+extern bool qdb_connected_are_majority(bool with_self);
+
+/* Freezes WAL, at the end of a segment if "switches", and steps down.  Returns when that is done or has failed. */
+extern void qdb_release_at_shutdown(bool switches);
+extern bool qdb_handover_is_released(void);
+extern bool qdb_handover_is_for_sickness(void);
+
+/* ---- shutdown.c ---- */
+
+/* One turn of the coordinator's loop, with only what a shutdown needs. */
+extern void qdb_shutdown_turn(void);
+
 /* Handle SIGTERM: step down if primary, notify the peers, and exit. */
 pg_noreturn extern void qdb_shut_down(void);
 
