@@ -62,7 +62,7 @@ qdb_reads_user_data(const PlannedStmt *plan)
 }
 
 /*
- * A primary that hands over asks nobody to follow it, so heartbeats have to show that no election has begun.  One
+ * A primary that hands over asks no member to follow it, so heartbeats have to show that no election has begun.  One
  * follows its RELEASE at once, except in a major upgrade (I22).
  */
 static bool

@@ -37,9 +37,9 @@ static bool logs_in = false;
 
 /*
  * A session that began on a node that was not writable gets its own default back before
- * its first statement once the node is: nobody else can have made the transaction
+ * its first statement once the node is: nothing else can have made the transaction
  * read-only by then.  What aborts undoes it, and the next transaction does it again.
- * The gate is looked at anew, since the statement may have waited for the end of a fence.
+ * The gate is checked again, since the statement may have waited for the end of a fence.
  */
 void
 qdb_lift_read_only(void)
