@@ -4,7 +4,7 @@
  *		Exchange configurations with the other members, and record differences in the journal.
  *
  * A member sends its configuration when that has changed, and to each new connection or boot.
- * A witness has no databases to configure and takes no part.
+ * A witness has no databases to configure.  It is told only whether storage is encrypted, for its join (joining.c).
  *
  * Process: coordinator.
  *
@@ -64,11 +64,17 @@ refresh_own(void)
 }
 
 static void
-send_own(QdbPeer *peer)
+send_own(QdbPeer *peer, bool is_witness)
 {
 	QdbConfigSent now = {own_version, peer->boot, qdb_channel_created_us(peer->out)};
+	const char *text = own;
 
-	if (memcmp(&now, &peer->config_sent, sizeof(now)) != 0 && qdb_mesh_send(peer->member, QDB_FRAME_CONFIG, own, strlen(own)))
+	if (memcmp(&now, &peer->config_sent, sizeof(now)) == 0)
+		return;
+	if (is_witness)
+		text = qdb_config_is(own, QDB_CONFIG_ENCRYPTED, "on") ? QDB_CONFIG_ENCRYPTED "\t-\ton\n" :
+			QDB_CONFIG_ENCRYPTED "\t-\toff\n";
+	if (qdb_mesh_send(peer->member, QDB_FRAME_CONFIG, text, strlen(text)))
 		peer->config_sent = now;
 }
 
@@ -102,10 +108,10 @@ qdb_config_tick(void)
 		const QdbMember *member = &qdb_co.state->members[i];
 		QdbPeer    *peer = qdb_mesh_peer(member->id);
 
-		if (peer == NULL || member->witness || !peer->takes_config || !peer->out_up)
+		if (peer == NULL || !peer->takes_config || !peer->out_up)
 			continue;
-		send_own(peer);
-		if (!RecoveryInProgress() && qdb_may_write())
+		send_own(peer, member->witness);
+		if (!member->witness && !RecoveryInProgress() && qdb_may_write())
 			note_differences(peer, member);
 	}
 }

@@ -5,7 +5,7 @@
  *
  * A joining server keeps its own pg_hba.conf, and by default initdb trusts every local user.  Its data directory can be
  * on the empty mount point of an encrypted volume.  The primary describes itself to each new member (exchange.c), so
- * both are checked before any data is copied.
+ * both are checked before any data is copied.  A witness admits no clients, but stores rows in its WAL.
  *
  * Process: quantadb resync.
  *
@@ -27,8 +27,9 @@
 
 #define AWAIT_US		(20 * INT64CONST(1000000))
 #define POLL_MS			20
+#define WITNESS_LEVEL	7		/* from here on, a primary also describes itself to a witness */
 
-/* Returns NULL for a primary of a release before 0.3.0, which sends none. */
+/* Returns NULL for a primary of a release that sends none. */
 static const char *
 await_config(uint64 primary)
 {
@@ -43,7 +44,7 @@ await_config(uint64 primary)
 			return config;
 		if (qdb_now_us() > deadline)
 			ereport(ERROR, (errmsg("timed out waiting for the primary's configuration")));
-		if (level == QDB_LEVEL_FIRST || level == QDB_LEVEL_DEFAULT)
+		if (level != 0 && level < (qdb_is_witness() ? WITNESS_LEVEL : QDB_LEVEL_DEFAULT + 1))
 			return NULL;
 		pfree(config);
 		qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_RESYNC));
@@ -98,5 +99,5 @@ qdb_why_not_join(uint64 primary, const char **hint)
 	if (theirs == NULL)
 		return NULL;
 	why = why_storage_is_exposed(theirs, hint);
-	return why != NULL ? why : why_rules_are_lax(theirs, hint);
+	return why != NULL || qdb_is_witness() ? why : why_rules_are_lax(theirs, hint);
 }

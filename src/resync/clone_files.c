@@ -583,14 +583,13 @@ fetch_files(FileSink *sink)
 	return qdb_fetch_finish(sink->clone->fetch);
 }
 
-/* A witness gets no data that clients could read. */
 static bool
 may_hold_data(QdbClone *clone)
 {
 	const char *why = NULL;
 	const char *hint = "";
 
-	if (clone->joining && !clone->self.witness)
+	if (clone->joining)
 		qdb_ask_features(why, why_not_join, clone->holder.member, &hint);
 	return why == NULL || qdb_clone_refuse(clone, hint, "%s", why);
 }

@@ -84,6 +84,9 @@ $c->sql(1, $_) for "CREATE TABLESPACE space LOCATION '$disk/space'", 'CREATE TAB
 	$c->create_first(2, initdb => ['--wal-segsize=1']);
 	$c->sql(2, 'CREATE EXTENSION quantadb');
 	like(($c->ask_join(2, 1))[2], qr/ERROR:.*directory is encrypted, but/s, 'a server on plain storage cannot join');
+	my $token = $c->sql(1, q{SELECT quantadb_join_token('witness')});
+	like(($c->ask_join(2, 1, token => $token))[2], qr/ERROR:.*directory is encrypted, but/s,
+		'nor host a witness');
 	$c->stop(2);
 	ok(!has_marker('cloned', $c->node(2)->{data}), 'and has received no row');
 }
