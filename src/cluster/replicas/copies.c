@@ -27,7 +27,7 @@
 #define WAIT_PATH		QDB_DIR "/awaits_learner"
 #define WAIT_FORMAT		"format=1\n"
 #define COPIED_PATH		QDB_DIR "/copied"
-#define COPIED_FORMAT	"format=1\nlsn=%X/%X\n"
+#define COPIED_FORMAT	"format=1\nlsn=%X/%X\ncrc=%08x\n"
 #define RETRY_US		(10 * 1000 * 1000)
 
 /* A learner of an earlier release is about to be restarted for its upgrade, which must not stop commits. */
@@ -136,6 +136,12 @@ qdb_keep_for_voters(XLogRecPtr from)
 	return qdb_witness_keeps_from(qdb_co.state, voters, n, from, wal_segment_size);
 }
 
+static uint32
+checksum_of(XLogRecPtr lsn)
+{
+	return qdb_crc32c(0, &lsn, sizeof(lsn));
+}
+
 /*
  * Returns a position that all these voters had reached, or 0.  It is stored now and then, because a voter that stays
  * away after a restart of this node would otherwise seem to lack all that the witness keeps.
@@ -149,9 +155,10 @@ track_copied(const QdbAck *voters, size_t n, uint64 retention)
 	char		text[64] = "";
 	uint32		high;
 	uint32		low;
+	uint32		crc;
 
 	if (!loaded && qdb_read_file(COPIED_PATH, text, sizeof(text) - 1) > 0 &&
-		sscanf(text, COPIED_FORMAT, &high, &low) == 2)
+		sscanf(text, COPIED_FORMAT, &high, &low, &crc) == 3 && crc == checksum_of((uint64) high << 32 | low))
 		copied = (uint64) high << 32 | low;
 	loaded = true;
 	for (size_t i = 0; i < n; i++)
@@ -159,7 +166,8 @@ track_copied(const QdbAck *voters, size_t n, uint64 retention)
 	if (n > 0 && least != InvalidXLogRecPtr && (least < copied || least - copied >= retention / 8))
 	{
 		copied = least;
-		(void) qdb_write_file(COPIED_PATH, text, snprintf(text, sizeof(text), COPIED_FORMAT, LSN_FORMAT_ARGS(copied)));
+		snprintf(text, sizeof(text), COPIED_FORMAT, LSN_FORMAT_ARGS(copied), checksum_of(copied));
+		(void) qdb_write_file(COPIED_PATH, text, strlen(text));
 	}
 	return copied;
 }
