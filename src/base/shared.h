@@ -325,6 +325,7 @@ typedef struct QdbSharedQuorum
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
 	pg_atomic_uint64 released;	/* commits up to here are acknowledged; it can be before lsn (I21, I38, I39) */
+	pg_atomic_uint64 released_async;	/* the same, as of the last time that durability was async */
 } QdbSharedQuorum;
 
 /* What commits wait for besides the quorum (cluster/replicas/copies.c).  The initial zeros release the least. */

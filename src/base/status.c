@@ -619,17 +619,17 @@ qdb_collect_problems(const QdbStatus *status)
 	return list;
 }
 
-/* Only the primary knows this.  Of several learners, a commit waits for any one. */
+/* Has every commit waited for it?  Only the primary knows.  Of several learners, a commit waits for any one. */
 static bool
-is_awaited(const QdbStatus *status, const QdbMember *member)
+is_awaited(const QdbStatus *status, const QdbNodeStatus *node)
 {
 	int			learners = 0;
 
 	for (int i = 0; i < status->nnodes; i++)
 		learners += qdb_is_data_learner(status->nodes[i].member);
-	return status->may_write && learners == 1 && qdb_is_data_learner(member) &&
+	return status->may_write && learners == 1 && qdb_is_data_learner(node->member) &&
 		qdb_depends_on_learner(status->state) && !qdb_shared->copies.ignores_learners &&
-		!qdb_shared->standby_wait.active;
+		!qdb_shared->standby_wait.active && node->wal_end >= pg_atomic_read_u64(&qdb_shared->quorum.released_async);
 }
 
 static void
@@ -646,7 +646,7 @@ list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
 			.slots_lost = &status->nodes[i].slots_lost,
 			.streaming = status->nodes[i].upstream != NULL,
 			.pace = status->nodes[i].pace,
-			.awaited = is_awaited(status, status->nodes[i].member)
+			.awaited = is_awaited(status, &status->nodes[i])
 	};
 }
 

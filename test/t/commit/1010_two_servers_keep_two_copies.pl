@@ -51,6 +51,7 @@ ok($c->write_ok(1), 'asynchronous commits do not wait');
 $c->sql_becomes(1, $loss, 'f', 'and can be lost');
 $c->sql(1, q{SELECT quantadb_set('durability', 'quorum')});
 $session = waiting_commit('with quorum again');
+is($c->sql(1, $loss), 'f', 'n2 still lacks the asynchronous commits');
 $c->sql(1, q{SELECT quantadb_set_role('n2', 'replica')});
 ok($session->answer, 'commits do not wait for a replica');
 is($c->sql(1, $loss), 'f', 'which can lack them');
