@@ -118,7 +118,11 @@ subtest 'the permission to create a cluster' => sub {
 		'even if the volumes are lost');
 	is($jobs->(install({}, %plain)), '', 'nor with an installation on old volumes');
 	is($jobs->(create($chart, %plain, %operator)), '', 'nor with the operator');
-	my $corrected = must(upgrade($installed, %app, image => { repository => 'r', tag => 'right' }));
+	my $expiry = sub { (grep { $_->{name} eq 'EXPIRES' } @{ $_[0]{spec}{template}{spec}{containers}[0]{env} })[0] };
+	my $running = dclone($installed);
+	my $expires = $expiry->($running->{'Job/db-create-1'})->{value} = '' . (time + 3600);
+	my $corrected = must(upgrade($running, %app, image => { repository => 'r', tag => 'right' }));
+	is($expiry->($corrected->{'Job/db-create-1'})->{value}, $expires, 'an upgrade does not renew it');
 	my $container = $corrected->{'Job/db-create-1'}{spec}{template}{spec}{containers}[0];
 	is($container->{image}, 'r:right', 'a Job that has not ended gets a corrected image');
 

@@ -3,6 +3,7 @@ The name of the Job that permits the voters to create an empty cluster, or nothi
 
 Only a first installation has one.  Without a connection, every rendering looks like that, so the user must say so.
 An upgrade replaces a Job that has not ended, because its image may be wrong, and a Job cannot be changed.
+The new one expires when the old one would have, since a sidecar can keep a Job from ever ending.
 */}}
 {{- define "quantadb.createJob" -}}
 {{- if not (hasKey . "quantadbCreates") -}}
@@ -15,6 +16,9 @@ An upgrade replaces a Job that has not ended, because its image may be wrong, an
     {{- with dig "metadata" "annotations" "quantadb/create-job" "" $map | regexFind (print "^" $name "-create-[0-9]+$") -}}
       {{- with lookup "batch/v1" "Job" $.Release.Namespace . -}}
         {{- $creates = dig "status" "succeeded" 0 . | empty -}}
+        {{- range (first .spec.template.spec.containers).env -}}
+          {{- if eq .name "EXPIRES" }}{{ $_ := set $ "quantadbExpires" .value }}{{ end -}}
+        {{- end -}}
         {{- range dig "status" "conditions" list . }}{{ if eq .type "Failed" }}{{ $creates = false }}{{ end }}{{ end -}}
       {{- end -}}
     {{- end -}}

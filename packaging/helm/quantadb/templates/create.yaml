@@ -64,7 +64,7 @@ spec:
           env:
             - {name: VOTER, value: {{ print (include "quantadb.name" $) "-0" | quote }}}
             {{- if include "quantadb.connected" $ }}
-            - {name: EXPIRES, value: {{ now | dateModify "24h" | unixEpoch | quote }}}
+            - {name: EXPIRES, value: {{ $.quantadbExpires | default (now | dateModify "24h" | unixEpoch) | quote }}}
             {{- end }}
             - {name: POSTGRES_USER, value: {{ quote $.Values.auth.username }}}
             - {name: POSTGRES_PASSWORD_FILE, value: /etc/quantadb/secrets/password}
