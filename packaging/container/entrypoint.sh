@@ -6,7 +6,7 @@
 # A server with a list of voters starts from a blank data directory, which is replaced by a clone if
 # another server has data.  Only if all listed servers are blank does one of them stop, so that this
 # script can fill its directory.  A restore or the initialization scripts therefore run once per cluster.
-# Only a restore needs no permission; see create-cluster.sh.
+# Both need a permission (create-cluster.sh), except a restore that can ask all replicas first.
 #
 # shellcheck disable=SC2034,SC2154 # variables shared with the other parts
 set -euo pipefail
@@ -79,7 +79,7 @@ follow_cluster_as_router
 follow_secret
 take_operator_permission
 stop_if_blank=on stop_to_seed=off pause=1
-if backups_enabled || has_existed; then stop_if_blank=always; fi
+if { backups_enabled && knows_replicas; } || has_existed; then stop_if_blank=always; fi
 [ "${QUANTADB_SEED:-}" != backup ] || stop_to_seed=on
 while [ -n "$voters" ] && $ask_the_others && is_unfilled; do
 	run_blank_server $stop_if_blank $stop_to_seed

@@ -29,6 +29,9 @@ list_replicas() {
 	done < <(list_addresses "$possible")
 }
 
+# An empty list says that there are none.
+knows_replicas() { setting $replicas_parameter || setting quantadb_container.possible_replicas; } >/dev/null 2>&1
+
 # The voters know nothing of a replica that has survived them, and it can have commits that no backup has.
 # A blank server has no certificate, so it can answer only on the paths that need no TLS.
 replicas_are_blank() {

@@ -169,6 +169,7 @@ check_backups() {
 	docker exec voter quantadb-backup pgbackrest check
 	docker rm --force --volumes voter >/dev/null
 	start_member voter
+	docker exec voter quantadb-create-cluster
 	await is_healthy_or_exited voter
 	is 'an empty volume is restored, although max_prepared_transactions was raised after the backup' "$(ask_member voter 'TABLE t')" 1
 	docker rm --force --volumes voter >/dev/null

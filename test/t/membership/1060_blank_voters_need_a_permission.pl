@@ -49,7 +49,14 @@ QuantaCluster::append_file("$c->{dir}/stand_ins/quantadb-backup", <<~'END');
 chmod(0755, "$c->{dir}/stand_ins/quantadb-backup") or die "could not change a mode: $!";
 $c->create_first($other);
 my %backups = (QUANTADB_BACKUP => 'on', PATH => "$c->{dir}/stand_ins:$ENV{PG_BINDIR}:$ENV{PATH}");
-my $container = $c->start_container($founder, %backups);
+my $container = $c->start_container($founder, %backups, HAS_BACKUP => 1);
+$c->await_reason($founder, $waiting, 'no backup is restored while a replica could be newer');
+$c->stop($founder);
+$container->finish;
+
+my $no_replicas = "quantadb_container.replicas = ''";
+$c->node($founder)->{extra} = $no_replicas;
+$container = $c->start_container($founder, %backups);
 $c->wait_for(sub { $c->log_of($founder) =~ /looks for a backup.*bootstrap: all listed servers are blank; if/s },
 	180, 'the container has found no backup');
 $c->await_reason($founder, $waiting, 'after the loss of all volumes, the voters wait again');
@@ -64,7 +71,7 @@ $c->stop($_) for $other, $founder;
 $container->finish;
 
 remove_tree($c->node($founder)->{data});
-$c->node($founder)->{extra} = "quantadb.voters = '" . $c->entry($founder) . "'";
+$c->node($founder)->{extra} = "$no_replicas\nquantadb.voters = '" . $c->entry($founder) . "'";
 my $start = length $c->log_of($founder);
 $container = $c->start_container($founder, %backups, HAS_BACKUP => 1);
 my $step;
