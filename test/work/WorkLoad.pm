@@ -74,13 +74,12 @@ sub drop_job
 	return;
 }
 
-# Returns a summary after SIGTERM.
+# Returns a summary once the file "work.stop" exists.  A signal would end the wait for an answer.
 sub work
 {
 	my ($self, $generator) = @_;
-	my ($stop, @kinds, @kept, $jobs);
-	local $SIG{TERM} = sub { $stop = 1 };
-	while (!$stop)
+	my (@kinds, @kept, $jobs);
+	while (!-e "$self->{cluster}{dir}/work.stop")
 	{
 		@kinds = $generator->kinds if !@kinds;
 		my $job = $generator->job(splice(@kinds, $self->{random}->below(scalar @kinds), 1));
@@ -115,7 +114,7 @@ sub stop
 {
 	my ($self) = @_;
 	my $c = $self->{cluster};
-	kill 'TERM', $self->{pid};
+	QuantaCluster::append_file("$c->{dir}/work.stop", '');
 	$c->wait_for(sub { waitpid($self->{pid}, WNOHANG) != 0 }, PATIENCE, 'the ordinary work ends');
 	my $succeeded = $? == 0;
 	ok($succeeded, 'the ordinary work has the results of a stock server, and no unexplained error');
