@@ -269,7 +269,7 @@ sub destroy_member
 	my $role = $shop->on_primary("SELECT role FROM quantadb_nodes WHERE name = 'n$i'");
 	$shop->kill_all($i);
 	ChaosDisk::order($shop, $i, 'lose', 1);
-	remove_tree($shop->node($i)->{data});
+	remove_tree(map { $shop->node($i)->{data} . $_ } '', '.spaces');
 	$self->await_settled_leader;
 	return $role;
 }
@@ -352,8 +352,9 @@ sub restore_backup
 		$self->await_archive;
 		my $copy = $self->{copy} //= QuantaCluster->new(n => 1, conf => "wal_level = logical\nmax_worker_processes = 16\nmax_prepared_transactions = 20\n");
 		$copy->kill_all(1);
-		remove_tree($copy->node(1)->{data});
-		my $said = $self->{site}->backups->run([ 'restore', $copy->node(1)->{data} ]);
+		my $data = $copy->node(1)->{data};
+		remove_tree($data, "$data.spaces");
+		my $said = $self->{site}->backups->run([ 'restore', $data ], PGBACKREST_TABLESPACE_MAP_ALL => "$data.spaces");
 		die "the restore failed: $said" if $said !~ /^0 /;
 		$copy->write_settings(1);
 		$copy->start(1);
