@@ -269,7 +269,7 @@ sub destroy_member
 	my $role = $shop->on_primary("SELECT role FROM quantadb_nodes WHERE name = 'n$i'");
 	$shop->kill_all($i);
 	ChaosDisk::order($shop, $i, 'lose', 1);
-	remove_tree(map { $shop->node($i)->{data} . $_ } '', '.spaces');
+	remove_tree($shop->node($i)->{data});
 	$self->await_settled_leader;
 	return $role;
 }
@@ -298,6 +298,23 @@ sub replace_member
 	});
 }
 
+# The ordinary work copies databases during many backups, and only two are kept.  If neither can be restored for that
+# reason, the program asks for a new one.
+sub restore_reliably
+{
+	my ($self, $data, $restore) = @_;
+	my $backups = $self->{site}->backups;
+	my $said;
+	$self->{shop}->wait_for(sub {
+			remove_tree($data, "$data.spaces");
+			$said = $restore->($backups);
+			return 1 if $said !~ /copied or moved during backup.*there is no earlier backup; take a new one/s;
+			$backups->take($self->{shop}->await_primary);
+			return 0;
+		}, 900, 'a backup has no copy of a database');
+	return $said;
+}
+
 sub seed_member
 {
 	my ($self) = @_;
@@ -307,7 +324,7 @@ sub seed_member
 		$self->await_archive;
 		my $role = $self->destroy_member($i);
 		my $p = $shop->await_primary;
-		my $said = $backups->seed($i, $p);
+		my $said = $self->restore_reliably($shop->node($i)->{data}, sub { $backups->seed($i, $p) });
 		die "could not restore n$i: $said" if $said !~ /^0 /;
 		limit_replay($shop, 0, $i);    # the backup may have a limit
 		$shop->write_settings($i);
@@ -353,8 +370,8 @@ sub restore_backup
 		my $copy = $self->{copy} //= QuantaCluster->new(n => 1, conf => "wal_level = logical\nmax_worker_processes = 16\nmax_prepared_transactions = 20\n");
 		$copy->kill_all(1);
 		my $data = $copy->node(1)->{data};
-		remove_tree($data, "$data.spaces");
-		my $said = $self->{site}->backups->run([ 'restore', $data ], PGBACKREST_TABLESPACE_MAP_ALL => "$data.spaces");
+		my $said = $self->restore_reliably($data,
+			sub { $_[0]->run([ 'restore', $data ], PGBACKREST_TABLESPACE_MAP_ALL => "$data.spaces") });
 		die "the restore failed: $said" if $said !~ /^0 /;
 		$copy->write_settings(1);
 		$copy->start(1);
