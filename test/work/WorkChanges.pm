@@ -139,8 +139,7 @@ sub outrun_voters
 {
 	my ($t, $p) = @_;
 	my $c = $t->{cluster};
-	my $until = $c->sql($p, q{SELECT clock_timestamp() + '3 s'});
-	$c->wait_for(sub { $c->sql($p, "SELECT clock_timestamp() > '$until'") eq 't' }, 30, 'some turns have passed');
+	$c->sql($p, 'SELECT pg_sleep(3)');
 	$c->sql($p, 'CHECKPOINT');
 	signal_voters($t, $_, $p) for qw(TERM CONT);
 	return;

@@ -20,6 +20,9 @@ QuantaCluster::run_ok('cp', "$suites/regress/regress.so", glob("$libraries/{auto
 my $c = QuantaCluster->new_cluster(n => 3, conf => "max_prepared_transactions = 10\nmax_connections = 80\n"
 	  . "synchronize_seqscans = off\nallow_in_place_tablespaces = on\n"
 	  . "shared_buffers = 64MB\nlog_min_messages = warning");
+
+# The standbys need that setting, but the suite expects to turn it on itself.
+local $ENV{PGOPTIONS} = '-c allow_in_place_tablespaces=off';
 my $suite = IPC::Run::start([ "$libraries/pgxs/src/test/regress/pg_regress", "--inputdir=$suites/regress",
 	"--outputdir=$work/out", "--bindir=$ENV{PG_BINDIR}", "--dlpath=$work", '--port=' . $c->node(1)->{sql},
 	qw(--host=127.0.0.1 --user=postgres --max-connections=4), "--schedule=$suites/regress/parallel_schedule" ],
