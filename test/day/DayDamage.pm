@@ -79,6 +79,14 @@ sub read_constant
 	return;
 }
 
+sub write_out
+{
+	my ($self, $i, $p) = @_;
+	$self->{shop}->sql($p, 'CHECKPOINT');
+	$self->{shop}->wait_replayed($i, $p) if $i != $p;
+	return $self->{shop}->sql($i, 'CHECKPOINT');
+}
+
 # A running member has the page in its buffers, so that only the scrub finds it.  After a start, a query does.
 sub damage_page
 {
@@ -92,16 +100,17 @@ sub damage_page
 	# A write of the page, or the replay of its image, would undo the damage.  After a restore, replay may have left
 	# the pages dirty.  The first read on a new primary can set hint bits, which logs images.
 	$self->read_constant($_) for $p, $i;
-	$shop->sql($p, 'CHECKPOINT');
-	$shop->wait_replayed($i, $p) if $i != $p;
-	$shop->sql($i, 'CHECKPOINT');
+	$self->write_out($i, $p);
 	$shop->kill_all($i) if $state eq 'killed';
 	$self->describe($i, "$way in a page, while the " . ($i == $p ? 'primary' : 'standby') . " is $state");
 	my $damage = DiskDamage::inflict($shop, $i, "table:$way", { table => [$path] }, $random) or die "n$i lacks $path";
 	my $page = sprintf('block %d of relation %s', $damage->{offset} / 8192, $path);
 	$state eq 'killed' ? $shop->start($i) : $shop->sql($i, 'SELECT quantadb_scrub()');
 	$self->read_constant($i);
-	$self->await_repair($i, $page);
+
+	# A killed primary can need a rewind, after which it replays older images of the page.
+	my $was_rewound = substr($shop->log_of($i), $self->{log_length}) =~ /Rewind is staged/;
+	$was_rewound ? $self->write_out($i, $self->{site}->settle) : $self->await_repair($i, $page);
 	die "$page is still damaged on n$i" if DiskDamage::remains($damage);
 	$self->await_journal($i, $page) if $state eq 'running';
 	$self->{site}->settle;
