@@ -31,14 +31,16 @@ build() {	# name, more sources and flags, --, libraries
 		sources+=("$1")
 		shift
 	done
-	${CC:-cc} -std=gnu2x "${flags[@]}" -o "$out/test_$name" "test/unit/test_$name.c" "${sources[@]}" "$out/core.a" "${@:2}"
+	${CC:-cc} -std=gnu2x "${flags[@]}" -o "$out/test_$name" "test/unit/test_$name.c" \
+		"${sources[@]}" "$out/core.a" "${@:2}"
 }
 
 build_test() {
 	case $1 in
 	wal) build wal src/wal/compress.c src/wal/messages.c -- -llz4 -lzstd ;;
 	body)	# PostgreSQL's JSON parser as programs that are no servers get it, by the names in its library
-		${CC:-cc} -std=gnu2x -g -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -Isrc -DFRONTEND -DUSE_PRIVATE_ENCODING_FUNCS \
+		${CC:-cc} -std=gnu2x -g -O1 -fsanitize=address,undefined -fno-sanitize-recover=all \
+			-Isrc -DFRONTEND -DUSE_PRIVATE_ENCODING_FUNCS \
 			-I"$("$pg_config" --includedir-server)" -c src/http/body.c -o "$out/body.o"
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
