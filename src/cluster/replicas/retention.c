@@ -52,11 +52,19 @@ qdb_own_redo(void)
 	return redo;
 }
 
+/* After a start or a rewind, a member reports only how far it has replayed, although it has more WAL. */
+static XLogRecPtr
+known_wal_end(const QdbPeer *peer)
+{
+	return Max(peer->wal_end, peer->stored.end);
+}
+
 /* Once for each time that a member falls behind so far; the holder tells. */
 static void
 note_released(QdbPeer *peer, const QdbMember *member, const QdbGrant *grant, XLogRecPtr from)
 {
-	XLogRecPtr	needs = qdb_needs_to_return(peer->needs, peer->wal_end, peer->promised == grant->epoch, grant->fork);
+	XLogRecPtr	end = known_wal_end(peer);
+	XLogRecPtr	needs = qdb_needs_to_return(peer->needs, end, peer->promised == grant->epoch, grant->fork);
 	char		reason[QDB_REASON_SIZE];
 
 	if (peer->released || needs == InvalidXLogRecPtr || needs >= from || qdb_shared->seat.epoch == 0)
@@ -73,14 +81,15 @@ static void
 note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 {
 	bool		told = peer->before_kept_wal;
+	XLogRecPtr	end = known_wal_end(peer);
 	char		reason[QDB_REASON_SIZE];
 
-	peer->before_kept_wal = qdb_is_data_voter(member) && qdb_is_before_kept_wal(peer->wal_end, from, wal_segment_size);
+	peer->before_kept_wal = qdb_is_data_voter(member) && qdb_is_before_kept_wal(end, from, wal_segment_size);
 	if (told || !peer->before_kept_wal)
 		return;
 	snprintf(reason, sizeof(reason),
 			 "the node needs WAL from %X/%X, which the witness %s no longer keeps, and cannot become primary until it has caught up",
-			 LSN_FORMAT_ARGS(peer->wal_end), qdb_co.self.name);
+			 LSN_FORMAT_ARGS(end), qdb_co.self.name);
 	qdb_note_event("wal_released", member->name, reason);
 }
 
