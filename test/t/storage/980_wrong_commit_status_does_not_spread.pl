@@ -48,6 +48,11 @@ for my $name (sort keys %changes)
 	push @xids, $c->sql(1, "BEGIN; $changed SELECT pg_current_xact_id(); $end") =~ /^(\d+)$/m;
 	$rows{$_} = $count for @tables;
 }
+
+# Each report of damage causes a NOTIFY, which commits asynchronously.  Until that commit is flushed, its group of 32
+# transactions gets no commit hints.  So later transactions must not be in a group with those above.
+$c->sql(1, 'SELECT pg_current_xact_id()') for 1 .. 32;
+
 my @read = sort grep { /^read/ } keys %rows;
 my @vacuumed = sort grep { /^vacuumed/ } keys %rows;
 
@@ -69,8 +74,6 @@ await_members($c);
 $c->sql(2, join '', map { "SELECT count(*) FROM $_;" } @vacuumed);
 $c->checkpoint(2);
 
-# Waiting for replay commits asynchronously.  Until that is flushed, rows of nearby transactions get no commit hints.
-$c->sql(2, 'CHECKPOINT');
 my $right = join '|', @rows{@read};
 isnt(counts(2), $right, 'the primary returns wrong rows');
 $c->sql(2, 'CREATE TABLE later ()');
