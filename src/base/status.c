@@ -619,6 +619,16 @@ qdb_collect_problems(const QdbStatus *status)
 	return list;
 }
 
+/* The commits up to here may not have waited for a learner.  A primary remembers nothing from before its epoch. */
+static XLogRecPtr
+last_unawaited_commit(const QdbState *state)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+	XLogRecPtr	async = pg_atomic_read_u64(&qdb_shared->quorum.released_async);
+
+	return grant != NULL ? Max(async, grant->fork) : PG_UINT64_MAX;
+}
+
 /* Has every commit waited for it?  Only the primary knows.  Of several learners, a commit waits for any one. */
 static bool
 is_awaited(const QdbStatus *status, const QdbNodeStatus *node)
@@ -629,7 +639,7 @@ is_awaited(const QdbStatus *status, const QdbNodeStatus *node)
 		learners += qdb_is_data_learner(status->nodes[i].member);
 	return status->may_write && learners == 1 && qdb_is_data_learner(node->member) &&
 		qdb_depends_on_learner(status->state) && !qdb_shared->copies.ignores_learners &&
-		!qdb_shared->standby_wait.active && node->wal_end >= pg_atomic_read_u64(&qdb_shared->quorum.released_async);
+		!qdb_shared->standby_wait.active && node->wal_end >= last_unawaited_commit(status->state);
 }
 
 static void
