@@ -95,4 +95,19 @@ $c->wait_for(sub { QuantaCluster::slurp($c->node(2)->{data} . '/quantadb/known')
 $c->stop($_) for 2, 1;
 $c->start(2);
 $c->becomes(sub { scrape($targets[1]) }, 200, 'it can still be scraped');
+
+# ---- a container without a secret shows its member's certificate ----
+sub ask_as_container
+{
+	my $script = 'runtime=$1 parts=$1; . packaging/container/monitoring.sh; fetch_from_member "$@"';
+	return IPC::Run::run([ 'bash', '-c', $script, '-', $c->node(2)->{data}, $net->host(1) . ":$port", '/node' ],
+		'<', \undef, '>', \my $out);
+}
+$c->start(1);
+$c->await_primary;
+ok(ask_as_container(), 'a container reads the page of another member');
+QuantaCluster::append_file($c->node(2)->{data} . '/quantadb/upgraded', '');
+$c->stop(2);
+ok(-e $c->node(2)->{data} . '/quantadb/keys/node.pem', 'a member that came from 0.5.0 moves its key when it stops');
+ok(ask_as_container(), 'and its container still finds it');
 done_testing();
