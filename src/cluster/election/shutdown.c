@@ -126,7 +126,7 @@ end_server(void)
 	_exit(2);
 }
 
-/* All other voters were shut down in order: nobody takes over before they start again. */
+/* All other voters were shut down in order, so there is no failover until they start again. */
 static bool
 is_last_voter(void)
 {
