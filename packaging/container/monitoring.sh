@@ -60,15 +60,12 @@ fetch() { curl --silent --fail --globoff --noproxy '*' --connect-timeout 3 --max
 # The built-in CA certifies every member as localhost, whatever address it has.
 # A cluster without a secret has no token, so the member shows its certificate.  curl must not prompt for a passphrase.
 fetch_from_member() {	# directory of the member here, host:port, path
-	local certificate=$1/quantadb/pgsql_tmp_keys/node.pem
 	local header server=("https://localhost$3" --connect-to "::$2" --cacert "$1/quantadb/keys/ca.crt")
 	[ ! -s "$runtime/external_ca" ] || server=("https://$2$3" --cacert "$runtime/external_ca")
 	if header=$("$parts/monitor-token.sh" 2>/dev/null); then
 		header="Authorization: Bearer $header"
 	elif [ ! -s "$runtime/external_ca" ]; then
-		# A member that came from 0.5.0 moves the file back while it is stopped.
-		[ -e "$certificate" ] || certificate=$1/quantadb/keys/node.pem
-		server+=(--cert "$certificate" --pass none)
+		server+=(--cert "$1/quantadb/pgsql_tmp_keys/node.pem" --pass none)
 	fi
 	fetch "${server[@]}" --capath /dev/null --header @- <<<"$header"
 }

@@ -105,9 +105,5 @@ sub ask_as_container
 }
 $c->start(1);
 $c->await_primary;
-ok(ask_as_container(), 'a container reads the page of another member');
-QuantaCluster::append_file($c->node(2)->{data} . '/quantadb/upgraded', '');
-$c->stop(2);
-ok(-e $c->node(2)->{data} . '/quantadb/keys/node.pem', 'a member that came from 0.5.0 moves its key when it stops');
-ok(ask_as_container(), 'and its container still finds it');
+$c->becomes(sub { ask_as_container() }, 1, 'a container reads the page of another member');
 done_testing();
