@@ -22,6 +22,9 @@ use constant { KEPT_JOBS => 40, PATIENCE => 600 };
 my $unexplained = qr/^(?:0A|2[23B]|3[DF]|42|XX)\w+ |^58P01 /;
 my $failed_disk = qr/^XX000 checkpoint request failed/;
 
+# As on a stock server, a crash just after a move has committed leaves the old files.  The step can remove them.
+my $interrupted_move = qr/^0A000 cannot assign new default tablespace/;
+
 my $digest = q{SELECT relname || ' ' || query_to_xml(format('SELECT count(*), sum(hashtext(t::text)) FROM %s t',
 	oid::regclass), false, true, '') FROM pg_class WHERE relkind IN ('r', 'm') AND relpersistence = 'p'};
 
@@ -33,7 +36,7 @@ sub persist
 	my ($attempts, @result) = (0);
 	until (eval { @result = $attempt->(++$attempts); 1 })
 	{
-		die "$what: $@" if $@ =~ $unexplained && $@ !~ $failed_disk || time > $until;
+		die "$what: $@" if $@ =~ $unexplained && $@ !~ /$failed_disk|$interrupted_move/ || time > $until;
 		$self->{failed_attempts}++;
 		$self->{client}->close_idle_sessions;
 		sleep 0.3;

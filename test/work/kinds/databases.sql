@@ -24,6 +24,7 @@ ALTER DATABASE <s> SET TABLESPACE <s>;
 --@ behind UPDATE pg_database SET datconnlimit = -1 WHERE datname = '<s>'
 ALTER DATABASE <s> SET TABLESPACE <s>;
 --@ later alone
+--@ recover SELECT public.clear('base/' || oid) FROM pg_database WHERE datname = '<s>' AND dattablespace <> 1663
 --@ unless SELECT FROM pg_database WHERE datname = '<s>_copy'
 CREATE DATABASE <s>_copy TEMPLATE <s> STRATEGY FILE_COPY TABLESPACE pg_default;
 --@ later transaction
