@@ -67,6 +67,7 @@ typedef struct QdbPeerStatus
 	bool		reserved;		/* elected only as a last resort, e.g. for damage */
 	int64		heard_us;		/* monotonic; 0 never */
 	XLogRecPtr	wal_end;
+	XLogRecPtr	known_wal_end;	/* see qdb_known_wal_end() */
 	char		state[16];		/* as quantadb_nodes shows it */
 	char		why_not[QDB_REASON_SIZE];	/* empty: may become primary */
 	QdbProgress progress;
@@ -325,7 +326,7 @@ typedef struct QdbSharedQuorum
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
 	pg_atomic_uint64 released;	/* commits up to here are acknowledged; it can be before lsn (I21, I38, I39) */
-	pg_atomic_uint64 released_async;	/* the same, as of the last time that durability was async */
+	pg_atomic_uint64 complete_learner;	/* it has all of them, and further ones wait for it; 0 none */
 } QdbSharedQuorum;
 
 /* What commits wait for besides the quorum (cluster/replicas/copies.c).  The initial zeros release the least. */

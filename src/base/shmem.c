@@ -81,7 +81,7 @@ qdb_shmem_startup(void)
 		pg_atomic_init_u64(&qdb_shared->quorum.record_end, 0);
 		pg_atomic_init_u64(&qdb_shared->quorum.sent, 0);
 		pg_atomic_init_u64(&qdb_shared->quorum.released, 0);
-		pg_atomic_init_u64(&qdb_shared->quorum.released_async, 0);
+		pg_atomic_init_u64(&qdb_shared->quorum.complete_learner, 0);
 		pg_atomic_init_u64(&qdb_shared->copies.witness_limit, 0);
 		qdb_init_counters(&qdb_shared->counters);
 		pg_atomic_init_u64(&qdb_shared->replay.wanted_us, 0);

@@ -23,7 +23,6 @@
 #include "core/election/witness.h"
 #include "core/problems/judge.h"
 #include "core/state/input.h"
-#include "core/wal/standby_wait.h"
 
 /* The coordinator turns many times a second; one that stands still is stuck. */
 #define COORDINATOR_STUCK_US	(5 * INT64CONST(1000000))
@@ -281,9 +280,11 @@ fill_beyond_help(QdbStatus *status, const QdbPeerStatus *peers, XLogRecPtr own_k
 		for (int i = 0; i < status->nnodes; i++)
 		{
 			QdbNodeStatus *node = &status->nodes[i];
+			const QdbPeerStatus *other = node->self ? NULL : find_peer(peers, node->member->id);
+			XLogRecPtr	end = other != NULL ? other->known_wal_end : node->wal_end;
 
 			if (node->primary || !qdb_is_data_voter(node->member) || (node->connected && !node->eligible) ||
-				!qdb_is_before_kept_wal(node->wal_end, kept_from, wal_segment_size))
+				!qdb_is_before_kept_wal(end, kept_from, wal_segment_size))
 				continue;
 			snprintf(node->why_not, sizeof(node->why_not), "%slacks WAL that the witness %s no longer keeps",
 					 node->connected ? "" : "is not connected, and ", witness->member->name);
@@ -619,32 +620,11 @@ qdb_collect_problems(const QdbStatus *status)
 	return list;
 }
 
-/* The commits up to here may not have waited for a learner.  A primary remembers nothing from before its epoch. */
-static XLogRecPtr
-last_unawaited_commit(const QdbState *state)
-{
-	const QdbGrant *grant = qdb_current_grant(state);
-	XLogRecPtr	async = pg_atomic_read_u64(&qdb_shared->quorum.released_async);
-
-	return grant != NULL ? Max(async, grant->fork) : PG_UINT64_MAX;
-}
-
-/* Has every commit waited for it?  Only the primary knows.  Of several learners, a commit waits for any one. */
-static bool
-is_awaited(const QdbStatus *status, const QdbNodeStatus *node)
-{
-	int			learners = 0;
-
-	for (int i = 0; i < status->nnodes; i++)
-		learners += qdb_is_data_learner(status->nodes[i].member);
-	return status->may_write && learners == 1 && qdb_is_data_learner(node->member) &&
-		qdb_depends_on_learner(status->state) && !qdb_shared->copies.ignores_learners &&
-		!qdb_shared->standby_wait.active && node->wal_end >= last_unawaited_commit(status->state);
-}
-
 static void
 list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
 {
+	uint64		complete_learner = pg_atomic_read_u64(&qdb_shared->quorum.complete_learner);
+
 	for (int i = 0; i < status->nnodes; i++)
 		nodes[i] = (QdbRehearsalNode)
 	{
@@ -656,7 +636,7 @@ list_successors(const QdbStatus *status, QdbRehearsalNode *nodes)
 			.slots_lost = &status->nodes[i].slots_lost,
 			.streaming = status->nodes[i].upstream != NULL,
 			.pace = status->nodes[i].pace,
-			.awaited = is_awaited(status, &status->nodes[i])
+			.awaited = status->may_write && status->nodes[i].member->id == complete_learner
 	};
 }
 

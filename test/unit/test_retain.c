@@ -43,6 +43,14 @@ wal_is_kept_for_the_slowest(void)
 	CHECK(qdb_needs_to_return(10, 60, false, 60) == 60);
 	CHECK(qdb_needs_to_return(10, 61, false, 60) == 10);
 	CHECK(qdb_needs_to_return(10, 0, true, 60) == 10);
+
+	/* A position of replay says only that the WAL does not end earlier. */
+	CHECK(qdb_known_wal_end(20, 20, 90) == 90);
+	CHECK(qdb_known_wal_end(95, 95, 90) == 95);
+	CHECK(qdb_known_wal_end(0, 0, 90) == 90);
+	CHECK(qdb_known_wal_end(20, 20, 0) == 0);
+	CHECK(qdb_known_wal_end(20, 0, 0) == 0);
+	CHECK(qdb_known_wal_end(30, 20, 0) == 30);
 }
 
 static void

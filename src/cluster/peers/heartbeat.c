@@ -464,6 +464,7 @@ qdb_publish_peers(void)
 		status->failing = peer->failing;
 		status->heard_us = peer->heard_us;
 		status->wal_end = peer->wal_end;
+		status->known_wal_end = qdb_peer_wal_end(peer);
 		strlcpy(status->state, peer->state, sizeof(status->state));
 		strlcpy(status->why_not, peer->why_not, sizeof(status->why_not));
 		status->progress = peer->progress;
@@ -480,6 +481,12 @@ qdb_publish_peers(void)
 		status->drain = peer->drain;
 	}
 	LWLockRelease(qdb_shared->state_lock);
+}
+
+XLogRecPtr
+qdb_peer_wal_end(const QdbPeer *peer)
+{
+	return qdb_known_wal_end(peer->wal_end, peer->pace.replayed, peer->stored.end);
 }
 
 /* Is it the primary, or does it stream and acknowledge commits? */

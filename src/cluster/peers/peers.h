@@ -20,6 +20,7 @@ extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);
 extern void qdb_publish_peers(void);
 extern void qdb_wanted_limits(int32 *wanted);
 extern bool qdb_member_has_caught_up(uint64 member);
+extern XLogRecPtr qdb_peer_wal_end(const QdbPeer *peer);
 extern bool qdb_member_is_working(const QdbMember *member);
 
 /* ---- level.c ---- */

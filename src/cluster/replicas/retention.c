@@ -29,6 +29,7 @@
 #include "postmaster/bgwriter.h"
 
 #include "base/status.h"
+#include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 
 #define TURN_US				(1000 * 1000)
@@ -52,22 +53,16 @@ qdb_own_redo(void)
 	return redo;
 }
 
-/* After a start or a rewind, a member reports only how far it has replayed, although it has more WAL. */
-static XLogRecPtr
-known_wal_end(const QdbPeer *peer)
-{
-	return Max(peer->wal_end, peer->stored.end);
-}
-
 /* Once for each time that a member falls behind so far; the holder tells. */
 static void
 note_released(QdbPeer *peer, const QdbMember *member, const QdbGrant *grant, XLogRecPtr from)
 {
-	XLogRecPtr	end = known_wal_end(peer);
+	XLogRecPtr	end = qdb_peer_wal_end(peer);
 	XLogRecPtr	needs = qdb_needs_to_return(peer->needs, end, peer->promised == grant->epoch, grant->fork);
 	char		reason[QDB_REASON_SIZE];
 
-	if (peer->released || needs == InvalidXLogRecPtr || needs >= from || qdb_shared->seat.epoch == 0)
+	if (peer->released || end == InvalidXLogRecPtr || needs == InvalidXLogRecPtr || needs >= from ||
+		qdb_shared->seat.epoch == 0)
 		return;
 	peer->released = true;
 	snprintf(reason, sizeof(reason),
@@ -81,7 +76,7 @@ static void
 note_beyond_help(QdbPeer *peer, const QdbMember *member, XLogRecPtr from)
 {
 	bool		told = peer->before_kept_wal;
-	XLogRecPtr	end = known_wal_end(peer);
+	XLogRecPtr	end = qdb_peer_wal_end(peer);
 	char		reason[QDB_REASON_SIZE];
 
 	peer->before_kept_wal = qdb_is_data_voter(member) && qdb_is_before_kept_wal(end, from, wal_segment_size);

@@ -18,6 +18,14 @@ qdb_retain_needs(uint64_t needs, uint64_t redo, bool follows, uint64_t fork)
 }
 
 uint64_t
+qdb_known_wal_end(uint64_t reported, uint64_t replayed, uint64_t stored)
+{
+	if (stored != 0)
+		return reported > stored ? reported : stored;
+	return replayed != 0 && reported > replayed ? reported : 0;
+}
+
+uint64_t
 qdb_needs_to_return(uint64_t needs, uint64_t wal_end, bool has_promised, uint64_t fork)
 {
 	return wal_end > needs && (has_promised || wal_end <= fork) ? wal_end : needs;

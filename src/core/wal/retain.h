@@ -25,6 +25,12 @@
 extern uint64_t qdb_retain_needs(uint64_t needs, uint64_t redo, bool follows, uint64_t fork);
 
 /*
+ * Where a member's WAL ends; 0 if that is not known.  After a start or a rewind, a member reports only how far it has
+ * replayed.  "stored" is what it had when it last streamed.  In all three arguments, 0 means unknown.
+ */
+extern uint64_t qdb_known_wal_end(uint64_t reported, uint64_t replayed, uint64_t stored);
+
+/*
  * What an absent member cannot return without.  Only a rewind begins at "needs".  A member that has promised the
  * current epoch, or whose WAL ends before its fork, just streams on.  wal_end is 0 if it is not known.
  */

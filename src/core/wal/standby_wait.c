@@ -69,3 +69,19 @@ qdb_learner_lsn(const QdbState *state, const QdbAck *acks, size_t n)
 	}
 	return lsn;
 }
+
+uint64_t
+qdb_only_learner(const QdbState *state)
+{
+	uint64_t	found = 0;
+
+	for (const QdbMember *member = state->members; member < state->members + state->nmembers; member++)
+	{
+		if (!qdb_is_data_learner(member))
+			continue;
+		if (found != 0)
+			return 0;
+		found = member->id;
+	}
+	return found;
+}

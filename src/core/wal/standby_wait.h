@@ -41,4 +41,7 @@ extern bool qdb_learner_wait_step(const QdbState *state, bool waits, bool caught
 /* The highest position that a learner with tables has acknowledged. */
 extern uint64_t qdb_learner_lsn(const QdbState *state, const QdbAck *acks, size_t n);
 
+/* The ID of the learner with tables, or 0 unless there is exactly one. */
+extern uint64_t qdb_only_learner(const QdbState *state);
+
 #endif							/* QDB_CORE_WAL_STANDBY_WAIT_H */

@@ -7,9 +7,9 @@ use QuantaCluster;
 use QuantaSession qw(query);
 use Test::More;
 
-my $c = QuantaCluster->new(n => 4);
+my $c = QuantaCluster->new(n => 5);
 my $stalled = q{SELECT cause FROM quantadb_problems WHERE name = 'commits_stalled'};
-my $loss = q{SELECT loss_bytes = 0 FROM quantadb_rehearse('n2')};
+my $loss = q{SELECT loss_bytes IS NOT DISTINCT FROM 0 FROM quantadb_rehearse('n2')};
 
 # Returns the session once the primary has reported why it waits.
 sub waiting_commit
@@ -34,6 +34,7 @@ like(($c->sql_try(2, q{SELECT quantadb_reclone('n2')}))[2], qr/commits need it f
 like(($c->sql_try(1, 'SELECT quantadb_dissolve(dry_run => true)'))[2], qr/commits keep waiting for one standby/,
 	'a dissolution would keep the wait');
 
+$c->sql_becomes(1, $loss, 't', 'n2 has the commits from before the wait');
 $c->stop(2);
 my $session = waiting_commit('n2 is down');
 is($c->sql(1, $loss), 't', 'n2 has every acknowledged commit');
@@ -56,10 +57,20 @@ $c->stop(1);
 $c->start(1);
 $c->await_primary;
 $session = waiting_commit('after another restart');
-isnt($c->sql(1, $loss), 't', 'the restart does not hide that');
+is($c->sql(1, $loss), 'f', 'the restart does not hide that');
 $c->start(2);
 ok($session->answer, 'n2 catches up');
 $c->sql_becomes(1, $loss, 't', 'and lacks nothing');
+
+$c->stop(2);
+$c->join_copy(5);
+ok($c->write_ok(1), 'commits go on with another learner');
+$c->kill_all(5);
+$c->sql(1, q{SELECT quantadb_remove('n5')});
+is($c->sql(1, $loss), 'f', 'n2 lacks them, although it is the only learner again');
+$c->start(2);
+$c->sql_becomes(1, $loss, 't', 'until it has caught up');
+
 $c->stop(2);
 $session = waiting_commit('n2 is down again');
 $c->sql(1, q{SELECT quantadb_set_role('n2', 'replica')});

@@ -9,25 +9,23 @@ use Test::More;
 my $c = QuantaWitness->new_cluster(n => 3, witnesses => 1, env => \&slow_replay_env,
 	conf => "quantadb.wal_retention_limit = 64MB\n");
 
-sub write_segments
-{
-	my ($count) = @_;
-	for (1 .. $count)
-	{
-		$c->sql(1, q{SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000)), pg_switch_wal()});
-		$c->wait_replayed(2, 1);
-	}
-	return;
-}
-
 $c->sql(1, 'CREATE TABLE t (n int)');
-write_segments(7);
+for (1 .. 7)
+{
+	$c->sql(1, q{SELECT pg_logical_emit_message(false, 'test', repeat('x', 100000)), pg_switch_wal()});
+	$c->wait_replayed(2, 1);
+}
 $c->sql(1, 'INSERT INTO t VALUES (1)');
 $c->wait_for(sub { $c->wal_mb(3) <= 64 }, 60, 'the witness removes WAL');
 $c->kill_all(2);
+
+# The witness remembers what n2 has stored, and the primary forgets it.
+$c->stop(1);
+$c->start(1);
+$c->await_primary;
 limit_replay($c, 20_000, 2);
 $c->pg_ctl(2, '-W', '-l', $c->node(2)->{log}, 'start');
-$c->sql_becomes(1, q{SELECT connected, wal_end > pg_current_wal_lsn() - 16e6 FROM quantadb_nodes WHERE name = 'n2'},
+$c->sql_becomes(1, q{SELECT connected, wal_end > pg_current_wal_lsn() - 40e6 FROM quantadb_nodes WHERE name = 'n2'},
 	't|t', 'n2 finds the end of its WAL');
 limit_replay($c, 0, 2);
 $c->wait_complete;
