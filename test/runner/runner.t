@@ -19,7 +19,8 @@ like(selected('rest', ''), qr/^033 (?!.*\b(?:020|unit|200)\b)/, 'the rest has ne
 like(selected('all', ''), qr/^033 unit 020 (?!.*\b200\b)/, 'all is quick and rest');
 is(selected('quick', '033 200 lint 033'), '033 200 lint', 'ONLY selects from every tier, and each test once');
 is(selected('quick', 'trixie forky'), 'version_17 version_18', 'the names of release 0.3.0 still work');
-is(selected('quick', 'witness'), '1011 1082 170 171 172', 'a subject selects its directory');
+is(selected('quick', 'witness'), join(' ', map { m{/(\d+)_} } glob 'test/t/witness/*.pl'),
+	'a subject selects its directory');
 unlike(selected('quick', 'rewind'), qr/203/, 'a word that matches short tests selects no long one');
 like(selected('long', ''), qr/\b034\b/, 'the schedule can move a test to the long tier');
 unlike(selected('all', ''), qr/\b034\b/, 'and it is then in no other');
