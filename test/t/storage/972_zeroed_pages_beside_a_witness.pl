@@ -69,6 +69,10 @@ pause();
 my $segment = $c->sql(1, 'SELECT redo_wal_file FROM pg_control_checkpoint()');
 $c->sql(1, $_) for 'SELECT pg_switch_wal()', 'INSERT INTO unused VALUES (0, 0)', 'CHECKPOINT';
 zero('zeroed');
+
+# A primary that is still sending the segment would notice its loss, and fetch it from another member.
+my $end = $c->sql(1, 'SELECT pg_current_wal_flush_lsn()');
+$c->sql_becomes(1, "SELECT count(*) FROM quantadb_replication WHERE flush_lsn >= '$end'", 2, 'all have the segment');
 unlink $c->node(1)->{data} . "/pg_wal/$segment" or die "unlink: $!";
 reclone();
 like($c->log_of(2), qr/is all zeros on node "n1", but has contents.*It is saved.*Clone is complete/s,
