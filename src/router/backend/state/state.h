@@ -15,6 +15,7 @@
 /* ---- track.c ---- */
 extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
 extern void qdb_undo_login_trigger(void);
+extern void qdb_pin_long_statement(void);
 extern void qdb_track_close(void);
 extern void qdb_track_function(Oid function);
 extern void qdb_track_set_clause(Oid function);
