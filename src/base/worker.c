@@ -50,8 +50,16 @@ qdb_register_worker(const char *name, const char *function, BgWorkerStartTime st
 	RegisterBackgroundWorker(&worker);
 }
 
+static void
+forget_process(QdbWorker *worker)
+{
+	if (worker->handle != NULL)
+		pfree(worker->handle);
+	worker->handle = NULL;
+}
+
 bool
-qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
+qdb_start_worker(QdbWorker *worker)
 {
 	int			flags = BGWORKER_SHMEM_ACCESS | (worker->connects ? BGWORKER_BACKEND_DATABASE_CONNECTION : 0);
 	BackgroundWorker entry = make_worker(worker->name, worker->function, worker->start, flags);
@@ -64,23 +72,39 @@ qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
 	entry.bgw_main_arg = worker->arg;
 	if (worker->extra != NULL)
 		memcpy(entry.bgw_extra, worker->extra, worker->extra_size);
-	started = RegisterDynamicBackgroundWorker(&entry, handle);
+	forget_process(worker);
+	started = RegisterDynamicBackgroundWorker(&entry, &worker->handle);
 	MemoryContextSwitchTo(caller);
 	qdb_note_worker_start(worker->name, started);
+	if (!started && !worker->had_no_slot)
+		ereport(LOG, (errmsg("[cluster] could not start \"%s\": no background worker slot is free", worker->name),
+					  errhint("Increase max_worker_processes.")));
+	worker->had_no_slot = !started;
+	worker->due_us = qdb_now_us() + worker->pause_us;
 	return started;
 }
 
 bool
-qdb_worker_is_running(BackgroundWorkerHandle **handle)
+qdb_worker_is_running(QdbWorker *worker)
 {
 	pid_t		pid;
 
-	if (*handle != NULL && GetBackgroundWorkerPid(*handle, &pid) == BGWH_STOPPED)
-	{
-		pfree(*handle);
-		*handle = NULL;
-	}
-	return *handle != NULL;
+	if (worker->handle != NULL && GetBackgroundWorkerPid(worker->handle, &pid) == BGWH_STOPPED)
+		forget_process(worker);
+	return worker->handle != NULL;
+}
+
+bool
+qdb_worker_is_due(QdbWorker *worker)
+{
+	return !qdb_worker_is_running(worker) && qdb_now_us() >= worker->due_us;
+}
+
+void
+qdb_stop_worker(QdbWorker *worker)
+{
+	if (worker->handle != NULL)
+		TerminateBackgroundWorker(worker->handle);
 }
 
 void

@@ -34,6 +34,7 @@ extern bool qdb_restart_server(void);
 /* Makes a shutdown fast (SIGINT) or immediate (SIGQUIT).  A restart that this process requested still follows. */
 extern bool qdb_escalate_shutdown(int signo);
 
+/* A worker that is started on demand.  The process that starts it keeps this in a static variable. */
 typedef struct QdbWorker
 {
 	const char *name;
@@ -42,16 +43,28 @@ typedef struct QdbWorker
 	bool		connects;		/* may connect to a database */
 	bool		restarts;		/* after a second, unless it exits with 0 */
 	bool		notifies;		/* its start and exit set the caller's latch */
+	int64		pause_us;		/* from one attempt until it is due again */
 	Datum		arg;
 	const void *extra;			/* copied to bgw_extra */
 	size_t		extra_size;
+
+	/* The latest attempt to start it. */
+	BackgroundWorkerHandle *handle; /* NULL once its exit has been noticed */
+	int64		due_us;
+	bool		had_no_slot;
 } QdbWorker;
 
-/* Returns false if no slot is free.  handle can be NULL; *handle is allocated in TopMemoryContext. */
-extern bool qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle);
+/* Returns false if no slot is free, and logs the first of a series of such failures.  Forgets an earlier process. */
+extern bool qdb_start_worker(QdbWorker *worker);
 
-/* Also true while the worker is starting.  Once it has exited, frees *handle and sets it to NULL. */
-extern bool qdb_worker_is_running(BackgroundWorkerHandle **handle);
+/* Also true while the worker is starting. */
+extern bool qdb_worker_is_running(QdbWorker *worker);
+
+/* It is not running, and its pause is over. */
+extern bool qdb_worker_is_due(QdbWorker *worker);
+
+/* Asks the worker to exit, if it runs. */
+extern void qdb_stop_worker(QdbWorker *worker);
 
 extern void qdb_register_worker(const char *name, const char *function, BgWorkerStartTime start, int flags);
 extern void qdb_register_workers(void);

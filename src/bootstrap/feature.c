@@ -26,20 +26,12 @@
 #define RESTART_US		(1000 * 1000)
 #define PROPOSE_US		(100 * 1000)
 
-static BackgroundWorkerHandle *handle = NULL;
+static QdbWorker worker = {
+	"quantadb bootstrap", "qdb_bootstrap_main", BgWorkerStart_ConsistentState,.connects = true,.pause_us = RESTART_US
+};
 
 static bool proposing = false;
 static int64 next_proposal_us = 0;
-
-static void
-start_worker(void)
-{
-	QdbWorker	worker = {"quantadb bootstrap", "qdb_bootstrap_main", BgWorkerStart_ConsistentState,.connects = true};
-	const char *no_slot = "no background worker slot is free; increase max_worker_processes";
-
-	if (!qdb_start_worker(&worker, &handle) && qdb_set_bootstrap_reason(no_slot))
-		ereport(LOG, (errmsg("[cluster] bootstrap: %s", no_slot)));
-}
 
 static void
 proposal_done(uint64 unused, uint64 unused2, bool known, QdbResult result)
@@ -108,8 +100,6 @@ use_up_permission(void)
 static int
 poll_bootstrap(void)
 {
-	static int64 next_start_us = 0;
-
 	if (qdb_shared->member)
 		use_up_permission();
 	if (!qdb_awaits_cluster())
@@ -118,11 +108,8 @@ poll_bootstrap(void)
 			continue_forming();
 		return INT_MAX;
 	}
-	if (qdb_co.now_us >= next_start_us && !qdb_worker_is_running(&handle) && !qdb_bootstrap_worker_exists())
-	{
-		next_start_us = qdb_co.now_us + RESTART_US;
-		start_worker();
-	}
+	if (qdb_worker_is_due(&worker) && !qdb_bootstrap_worker_exists() && !qdb_start_worker(&worker))
+		(void) qdb_set_bootstrap_reason("no background worker slot is free; increase max_worker_processes");
 	return WAITING_MS;
 }
 

@@ -27,16 +27,10 @@ static QdbRouterState published;
 void
 qdb_start_router(int number)
 {
-	static bool complained = false;
-	QdbWorker	worker = {
-		"quantadb router", "qdb_router_main", BgWorkerStart_PostmasterStart,.arg = Int32GetDatum(number)
-	};
-	bool		started = qdb_start_worker(&worker, NULL);
+	static QdbWorker worker = {"quantadb router", "qdb_router_main", BgWorkerStart_PostmasterStart};
 
-	if (!started && !complained)
-		ereport(LOG, (errmsg("[router] could not start the router: no background worker slot is available"),
-					  errhint("Increase max_worker_processes. The router needs a slot only while it starts.")));
-	complained = !started;
+	worker.arg = Int32GetDatum(number);
+	(void) qdb_start_worker(&worker);
 }
 
 static void

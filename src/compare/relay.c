@@ -30,7 +30,9 @@ typedef struct Request
 } Request;
 
 static List *queue = NIL;		/* at most one Request of each member */
-static BackgroundWorkerHandle *worker = NULL;
+static QdbWorker worker = {
+	"quantadb compare", "qdb_compare_main", BgWorkerStart_ConsistentState,.connects = true,.notifies = true
+};
 static int64 job_since_us = 0;
 
 static void
@@ -72,8 +74,8 @@ take_request(uint64 member, const QdbCompareMessage *message)
 	request->member = member;
 	request->message = *message;
 	MemoryContextSwitchTo(caller);
-	if (qdb_shared_compare->job_member == member && worker != NULL)
-		TerminateBackgroundWorker(worker);
+	if (qdb_shared_compare->job_member == member)
+		qdb_stop_worker(&worker);
 }
 
 static void
@@ -161,8 +163,6 @@ static void
 continue_job(void)
 {
 	QdbSharedCompare *shared = qdb_shared_compare;
-	QdbWorker	wanted = {"quantadb compare", "qdb_compare_main", BgWorkerStart_ConsistentState,
-	.connects = true,.notifies = true,.arg = Int32GetDatum(MyProcPid)};
 	bool		is_running = qdb_worker_is_running(&worker);
 	uint64		member = shared->job_member;
 	QdbCompareMessage job;
@@ -172,7 +172,8 @@ continue_job(void)
 	LWLockRelease(qdb_shared->state_lock);
 	if (!job.is_answer)
 	{
-		if (is_running || qdb_start_worker(&wanted, &worker) || qdb_co.now_us - job_since_us < SLOT_WAIT_US)
+		worker.arg = Int32GetDatum(MyProcPid);
+		if (is_running || qdb_start_worker(&worker) || qdb_co.now_us - job_since_us < SLOT_WAIT_US)
 			return;
 		make_failure(&job, "no background worker slot is available; increase max_worker_processes");
 	}
@@ -210,7 +211,7 @@ poll_relay(void)
 		continue_job();
 	while (qdb_shared_compare->job_member == 0 && queue != NIL)
 		begin_job();
-	return qdb_shared_compare->job_member != 0 && worker == NULL ? POLL_MS : INT_MAX;
+	return qdb_shared_compare->job_member != 0 && worker.handle == NULL ? POLL_MS : INT_MAX;
 }
 
 const QdbCoordinatorPart qdb_compare_part = {

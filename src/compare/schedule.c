@@ -23,7 +23,7 @@
 #define AFTER_START_US	(20 * USECS_PER_SEC)	/* for a member to catch up */
 #define RETRY_US		USECS_PER_MINUTE
 
-static BackgroundWorkerHandle *worker = NULL;
+static QdbWorker worker = {"quantadb comparison", "qdb_comparison_main", BgWorkerStart_ConsistentState};
 static int64 next_start_us = 0;
 
 static uint64
@@ -77,17 +77,6 @@ at_most_interval(int64 us)
 	return Min(us, qdb_scrub_interval_s * USECS_PER_SEC);
 }
 
-static bool
-start_worker(bool only_commits)
-{
-	QdbWorker	wanted = {
-		"quantadb comparison", "qdb_comparison_main", BgWorkerStart_ConsistentState,.arg = BoolGetDatum(only_commits)
-	};
-
-	qdb_shared_compare->background_has_succeeded = false;
-	return qdb_start_worker(&wanted, &worker);
-}
-
 void
 qdb_schedule_comparison(void)
 {
@@ -103,7 +92,7 @@ qdb_schedule_comparison(void)
 	if (qdb_worker_is_running(&worker))
 	{
 		if (!may_compare() && !qdb_is_marked())
-			TerminateBackgroundWorker(worker);
+			qdb_stop_worker(&worker);
 		return;
 	}
 	if (was_started)
@@ -126,7 +115,7 @@ qdb_schedule_comparison(void)
 		return;
 	attempted = only_commits ? standbys : compared;
 	was_started = true;
-	if (!start_worker(only_commits))
-		ereport(LOG, (errmsg("[storage] could not compare the members: no background worker slot is available"),
-					  errhint("Increase max_worker_processes.")));
+	qdb_shared_compare->background_has_succeeded = false;
+	worker.arg = BoolGetDatum(only_commits);
+	(void) qdb_start_worker(&worker);
 }

@@ -64,22 +64,13 @@ qdb_retry_held_soon(void)
 void
 qdb_keep_peer_worker(void)
 {
-	static bool complained = false;
-	QdbWorker	worker = {
-		WORKER_NAME, "qdb_peer_worker_main", BgWorkerStart_RecoveryFinished,
-		.connects = true,.arg = ObjectIdGetDatum(MyDatabaseId)
-	};
-	bool		started;
+	static QdbWorker worker = {WORKER_NAME, "qdb_peer_worker_main", BgWorkerStart_RecoveryFinished,.connects = true};
 
 	if (!qdb_claim_peer_visit(MyDatabaseId, interval_seconds() * SECOND_US))
 		return;
 	(void) qdb_highest_wall_time();
-	started = qdb_start_worker(&worker, NULL);
-	if (!started && !complained)
-		ereport(WARNING,
-				(errmsg("no background worker is free to retry held changes and to compare shared tables"),
-				 errhint("Increase max_worker_processes.")));
-	complained = !started;
+	worker.arg = ObjectIdGetDatum(MyDatabaseId);
+	(void) qdb_start_worker(&worker);
 }
 
 /* Run a query that returns one row of bigint values.  The worker ends if it has no place here. */

@@ -15,13 +15,13 @@
 #define MAX_FAILURES	3
 
 static QdbCatalogBatch batch;
-static BackgroundWorkerHandle *worker = NULL;
+static QdbWorker worker = {"quantadb catalog", "qdb_catalog_main", BgWorkerStart_ConsistentState,.connects = true};
 static int	failures = 0;
 
 void
 qdb_ask_about_file(uint64 serial, const QdbRelationName *file)
 {
-	if (worker != NULL || batch.count == QDB_CATALOG_BATCH ||
+	if (worker.handle != NULL || batch.count == QDB_CATALOG_BATCH ||
 		(batch.count > 0 && batch.questions[0].file.database != file->database))
 		return;
 	batch.questions[batch.count++] = (QdbFileQuestion) {serial, *file, QDB_FILE_UNASKED};
@@ -42,21 +42,19 @@ finish(void (*take) (const QdbFileQuestion *answer), QdbFileUse otherwise)
 static bool
 start_worker(bool connects)
 {
-	QdbWorker	wanted = {"quantadb catalog", "qdb_catalog_main", BgWorkerStart_ConsistentState,.connects = true};
-
 	batch.connects = connects;
 	batch.is_answered = false;
 	SpinLockAcquire(&qdb_shared->mutex);
 	batch.id = qdb_shared_repair->catalog.id + 1;
 	qdb_shared_repair->catalog = batch;
 	SpinLockRelease(&qdb_shared->mutex);
-	return qdb_start_worker(&wanted, &worker);
+	return qdb_start_worker(&worker);
 }
 
 void
 qdb_catalog_tick(void (*take) (const QdbFileQuestion *answer))
 {
-	bool		has_run = worker != NULL;
+	bool		has_run = worker.handle != NULL;
 
 	if (batch.count == 0 || qdb_worker_is_running(&worker))
 		return;

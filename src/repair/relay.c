@@ -98,23 +98,10 @@ wants_scrub(void)
 		(qdb_shared->node_state == QDB_NODE_PRIMARY || qdb_shared->node_state == QDB_NODE_REPLICA);
 }
 
-static void
-start_worker(BackgroundWorkerHandle **handle)
-{
-	QdbWorker	worker = {"quantadb pages", "qdb_pages_main", BgWorkerStart_PostmasterStart};
-	bool		started = qdb_start_worker(&worker, handle);
-
-	if (!started && !qdb_shared_repair->has_no_worker_slot)
-		ereport(LOG, (errmsg("[storage] could not check or repair pages: no background worker slot is available"),
-					  errhint("Increase max_worker_processes.")));
-	qdb_shared_repair->has_no_worker_slot = !started;
-}
-
 void
 qdb_page_relay_tick(void)
 {
-	static BackgroundWorkerHandle *handle = NULL;
-	static int64 started_us = 0;
+	static QdbWorker worker = {"quantadb pages", "qdb_pages_main", BgWorkerStart_PostmasterStart,.pause_us = RESTART_US};
 	static int64 running_us = 0;
 	QdbSharedRepair *shared = qdb_shared_repair;
 	Latch	   *latch;
@@ -135,12 +122,12 @@ qdb_page_relay_tick(void)
 	has_work = has_work || qdb_lengths_need_worker();
 	if (has_work && latch != NULL)
 		SetLatch(latch);
-	if (qdb_worker_is_running(&handle) || latch != NULL)
+	if (qdb_worker_is_running(&worker) || latch != NULL)
 		running_us = qdb_co.now_us;
-	else if (qdb_is_consistent() && (has_work ? qdb_co.now_us - started_us > RESTART_US :
+	else if (qdb_is_consistent() && (has_work ? qdb_worker_is_due(&worker) :
 									 has_slow_work && qdb_co.now_us - running_us > SCRUB_GAP_US))
 	{
-		started_us = running_us = qdb_co.now_us;
-		start_worker(&handle);
+		running_us = qdb_co.now_us;
+		shared->has_no_worker_slot = !qdb_start_worker(&worker);
 	}
 }

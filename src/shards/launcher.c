@@ -163,40 +163,26 @@ list_databases(bool new_series)
 	list_free_deep(known);
 }
 
-static BackgroundWorkerHandle *
-start_resolver(Oid database, bool probe)
-{
-	static bool complained = false;
-	QdbWorker	worker = {
-		"quantadb shard resolver", "qdb_shard_resolver_main", BgWorkerStart_RecoveryFinished,
-		.connects = true,.notifies = true,.arg = ObjectIdGetDatum(database),.extra = &probe,.extra_size = sizeof(probe)
-	};
-	BackgroundWorkerHandle *handle = NULL;
-
-	if (!qdb_start_worker(&worker, &handle) && !complained)
-		ereport(LOG,
-				(errmsg("[cluster] no background worker is free to resolve distributed transactions"),
-				 errhint("Increase max_worker_processes.")));
-	complained = handle == NULL;
-	return handle;
-}
-
 static void
 visit(Database *database, bool probe)
 {
+	static QdbWorker resolver = {
+		"quantadb shard resolver", "qdb_shard_resolver_main", BgWorkerStart_RecoveryFinished,
+		.connects = true,.notifies = true,.extra_size = sizeof(probe)
+	};
 	const QdbShardVisit *result = &qdb_shard_stats->visit;
-	BackgroundWorkerHandle *handle;
 	int64		began = qdb_now_us();
 
 	memset(&qdb_shard_stats->visit, 0, sizeof(QdbShardVisit));
 	qdb_shard_stats->visit_complete = false;
-	handle = start_resolver(database->oid, probe);
-	if (handle == NULL)
+	resolver.arg = ObjectIdGetDatum(database->oid);
+	resolver.extra = &probe;
+	if (!qdb_start_worker(&resolver))
 		return;
-	while (qdb_worker_is_running(&handle))
+	while (qdb_worker_is_running(&resolver))
 	{
 		if (qdb_now_us() - began > (series_due ? YIELD_US : VISIT_LIMIT_US))
-			TerminateBackgroundWorker(handle);
+			qdb_stop_worker(&resolver);
 		nap();
 	}
 	if (result->probed || (qdb_shard_stats->visit_complete && (probe || !result->has_citus)))

@@ -165,13 +165,12 @@ log_objection(const QdbInspection *result)
 QdbIdleness
 qdb_inspect_databases(int64 round, const char **why)
 {
-	static BackgroundWorkerHandle *handle = NULL;
+	static QdbWorker worker = {"quantadb inspect", "qdb_inspect_main", BgWorkerStart_RecoveryFinished,.connects = true};
 	static QdbInspection asked;
 	static QdbInspection result;
-	QdbWorker	worker = {"quantadb inspect", "qdb_inspect_main", BgWorkerStart_RecoveryFinished,.connects = true};
 
 	*why = "its databases are being checked";
-	if (qdb_worker_is_running(&handle))
+	if (qdb_worker_is_running(&worker))
 		return QDB_IDLE_SOON;
 	SpinLockAcquire(&qdb_shared->mutex);
 	result = qdb_shared_sleep->inspection;
@@ -190,10 +189,10 @@ qdb_inspect_databases(int64 round, const char **why)
 	asked.database = asked.round == round ? result.next : InvalidOid;
 	asked.round = round;
 	worker.arg = ObjectIdGetDatum(asked.database);
-	worker.extra = &round;
+	worker.extra = &asked.round;
 	worker.extra_size = sizeof(round);
 
 	/* If no slot is free, the next call finds no result. */
-	(void) qdb_start_worker(&worker, &handle);
+	(void) qdb_start_worker(&worker);
 	return QDB_IDLE_SOON;
 }

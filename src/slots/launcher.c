@@ -40,10 +40,9 @@ has_user_slots(void)
 static bool
 start_worker(void)
 {
-	static BackgroundWorkerHandle *last = NULL;
-	QdbWorker	worker = {"quantadb slots", "qdb_slots_main", BgWorkerStart_RecoveryFinished,.connects = true};
+	static QdbWorker worker = {"quantadb slots", "qdb_slots_main", BgWorkerStart_RecoveryFinished,.connects = true};
 
-	return qdb_shared->slots.latch != NULL || qdb_worker_is_running(&last) || qdb_start_worker(&worker, &last);
+	return qdb_shared->slots.latch != NULL || qdb_worker_is_running(&worker) || qdb_start_worker(&worker);
 }
 
 /* Commits are delayed while the streamer writes a list, so it does that less often than the worker. */

@@ -39,21 +39,14 @@ has_tried_target(void)
 static void
 start_worker(void)
 {
-	static const QdbWorker receiver = {"quantadb walreceiver", "qdb_ahead_main", BgWorkerStart_PostmasterStart};
-	static BackgroundWorkerHandle *worker = NULL;
-	static int64 started_us = 0;
-	static bool warned = false;
-	bool		started;
+	static QdbWorker worker = {
+		"quantadb walreceiver", "qdb_ahead_main", BgWorkerStart_PostmasterStart,.pause_us = RETRY_US
+	};
 
-	if (qdb_worker_is_running(&worker) || (has_tried_target() && qdb_now_us() - started_us < RETRY_US))
+	if (has_tried_target() ? !qdb_worker_is_due(&worker) : qdb_worker_is_running(&worker))
 		return;
 	started_for = qdb_shared->target;
-	started_us = qdb_now_us();
-	started = qdb_start_worker(&receiver, &worker);
-	if (!started && !warned)
-		ereport(LOG, (errmsg("[replication] could not receive WAL ahead of replay: no background worker slot is free"),
-					  errhint("Increase max_worker_processes.")));
-	warned = !started;
+	(void) qdb_start_worker(&worker);
 }
 
 void

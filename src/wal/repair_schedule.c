@@ -53,7 +53,7 @@ typedef struct Range
 } Range;
 
 static Range ranges[NCAUSES];
-static BackgroundWorkerHandle *worker = NULL;
+static QdbWorker worker = {"quantadb wal check", "qdb_wal_repair_main", BgWorkerStart_PostmasterStart,.notifies = true};
 static Range *running = NULL;	/* NULL if the worker's job was canceled */
 static QdbWalJob started;
 
@@ -155,12 +155,8 @@ prepare_job(const QdbState *state, Cause cause, QdbWalJob *job)
 static void
 start_job(const QdbState *state, int64 now)
 {
-	static bool warned = false;
-	QdbWorker	checker = {
-		"quantadb wal check", "qdb_wal_repair_main", BgWorkerStart_PostmasterStart,
-		.notifies = true,.extra = &started,.extra_size = sizeof(started)
-	};
-
+	worker.extra = &started;
+	worker.extra_size = sizeof(started);
 	for (Cause cause = 0; cause < NCAUSES; cause++)
 	{
 		Range	   *range = &ranges[cause];
@@ -172,12 +168,8 @@ start_job(const QdbState *state, int64 now)
 		qdb_wal_repair->result.outcome = QDB_REPAIR_PENDING;
 		SpinLockRelease(&qdb_shared->mutex);
 		range->due_us = now + RETRY_US;
-		if (qdb_start_worker(&checker, &worker))
+		if (qdb_start_worker(&worker))
 			running = range;
-		else if (!warned)
-			ereport(LOG, (errmsg("[storage] could not check WAL: no background worker slot is free"),
-						  errhint("Increase max_worker_processes.")));
-		warned = running == NULL;
 		return;
 	}
 }

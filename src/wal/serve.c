@@ -37,7 +37,7 @@
 
 static int64 throttled_until_us = 0;	/* of all connections together */
 static uint64 last_serial = 0;
-static BackgroundWorkerHandle *helpers[QDB_MAX_SOURCES];
+static QdbWorker helpers[QDB_MAX_SOURCES];
 
 void
 qdb_serve_close_fd(int *fd)
@@ -194,7 +194,7 @@ free_unstarted(void)
 {
 	for (int i = 0; i < QDB_MAX_SOURCES; i++)
 	{
-		if (helpers[i] == NULL || qdb_worker_is_running(&helpers[i]))
+		if (helpers[i].handle == NULL || qdb_worker_is_running(&helpers[i]))
 			continue;
 		SpinLockAcquire(&qdb_shared->mutex);
 		if (qdb_shared->sources[i].state == QDB_SOURCE_WANTED)
@@ -206,15 +206,12 @@ free_unstarted(void)
 static bool
 start_helper(int slot)
 {
-	QdbWorker	worker = {
-		"quantadb source", "qdb_source_main", BgWorkerStart_ConsistentState,
-		.connects = true,.notifies = true,.arg = Int32GetDatum(slot)
-	};
+	QdbWorker  *helper = &helpers[slot];
 
-	if (helpers[slot] != NULL)
-		pfree(helpers[slot]);
-	helpers[slot] = NULL;
-	return qdb_start_worker(&worker, &helpers[slot]);
+	if (helper->name == NULL)
+		*helper = (QdbWorker) {"quantadb source", "qdb_source_main", BgWorkerStart_ConsistentState,
+		.connects = true,.notifies = true,.arg = Int32GetDatum(slot)};
+	return qdb_start_worker(helper);
 }
 
 /*

@@ -24,7 +24,6 @@
 
 typedef struct Pass
 {
-	BackgroundWorkerHandle *worker;
 	bool		is_running;
 	bool		has_more;		/* the last batch has not arrived yet */
 	bool		is_asking;
@@ -35,6 +34,7 @@ typedef struct Pass
 
 int			qdb_warm_interval_ms = 60000;
 
+static QdbWorker worker = {"quantadb warmer", "qdb_warm_main", BgWorkerStart_ConsistentState};
 static Pass pass;
 static QdbHotPages message;
 
@@ -100,7 +100,7 @@ qdb_receive_hot_pages(QdbPeer *peer, const QdbFrame *frame)
 static bool
 continue_pass(uint64 primary)
 {
-	if (!qdb_worker_is_running(&pass.worker))
+	if (!qdb_worker_is_running(&worker))
 		return false;
 	if (pass.is_asking)
 		return qdb_co.now_us - pass.asked_us < ANSWER_US;
@@ -119,16 +119,10 @@ continue_pass(uint64 primary)
 static void
 begin_pass(void)
 {
-	static bool had_no_slot = false;
-	QdbWorker	worker = {"quantadb warmer", "qdb_warm_main", BgWorkerStart_ConsistentState,.arg = Int32GetDatum(MyProcPid)};
-
+	worker.arg = Int32GetDatum(MyProcPid);
 	pass = (Pass) {.has_more = true};
 	qdb_set_warm_batch_full(false);
-	pass.is_running = qdb_start_worker(&worker, &pass.worker);
-	if (!pass.is_running && !had_no_slot)
-		ereport(LOG, (errmsg("[replication] could not read hot pages: no background worker slot is available"),
-					  errhint("Increase max_worker_processes, or set quantadb.warm_interval to 0.")));
-	had_no_slot = !pass.is_running;
+	pass.is_running = qdb_start_worker(&worker);
 }
 
 void
@@ -138,10 +132,10 @@ qdb_warm_tick(void)
 
 	if (pass.is_running && primary != NULL && continue_pass(primary->member))
 		return;
-	if (pass.is_running && pass.worker != NULL)
-		TerminateBackgroundWorker(pass.worker);
+	if (pass.is_running)
+		qdb_stop_worker(&worker);
 	pass.is_running = pass.is_asking = false;
-	if (qdb_worker_is_running(&pass.worker) || primary == NULL)
+	if (qdb_worker_is_running(&worker) || primary == NULL)
 		pass.waiting_since_us = 0;
 	else if (pass.waiting_since_us == 0)
 		pass.waiting_since_us = qdb_co.now_us;

@@ -21,7 +21,7 @@
 
 #define JOIN_US			(90 * INT64CONST(1000000))
 
-static const QdbWorker keeper = {"quantadb witness", "qdb_keeper_main", BgWorkerStart_PostmasterStart,.restarts = true};
+static QdbWorker keeper = {"quantadb witness", "qdb_keeper_main", BgWorkerStart_PostmasterStart,.restarts = true};
 
 static bool
 has_guest(void)
@@ -84,7 +84,7 @@ start_keeper(const char *request, int segment_size)
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("could not join the cluster: another join is in progress"),
 				 errhint("Check its progress with quantadb_status().")));
-	if (qdb_start_worker(&keeper, NULL))
+	if (qdb_start_worker(&keeper))
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
 	memset(&qdb_shared->guest, 0, sizeof(guest));

@@ -180,15 +180,7 @@ qdb_databases_main(Datum arg)
 
 /* ---- the coordinator ---- */
 
-/* Returns false if no worker slot is free, or the previous worker is still running. */
-static bool
-start_worker(void)
-{
-	static BackgroundWorkerHandle *last = NULL;
-	QdbWorker	worker = {"quantadb databases", "qdb_databases_main", BgWorkerStart_ConsistentState,.connects = true};
-
-	return !qdb_worker_is_running(&last) && qdb_start_worker(&worker, &last);
-}
+static QdbWorker worker = {"quantadb databases", "qdb_databases_main", BgWorkerStart_ConsistentState,.connects = true};
 
 void
 qdb_databases_tick(void)
@@ -207,7 +199,8 @@ qdb_databases_tick(void)
 	if (memcmp(&st.st_mtim, &changed, sizeof(changed)) != 0)
 		settled_us = qdb_co.now_us + SETTLE_US;
 	changed = st.st_mtim;
-	if ((qdb_co.now_us < settled_us || qdb_co.now_us >= next_worker_us) && start_worker())
+	if ((qdb_co.now_us < settled_us || qdb_co.now_us >= next_worker_us) &&
+		!qdb_worker_is_running(&worker) && qdb_start_worker(&worker))
 		next_worker_us = qdb_co.now_us + RESCAN_US;
 }
 

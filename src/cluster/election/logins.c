@@ -184,16 +184,15 @@ qdb_install_failure_watch(void)
 static void
 run_probes(const QdbLoginFailure *failure, int64 stall_us)
 {
-	static BackgroundWorkerHandle *handle = NULL;
+	static QdbWorker worker = {"quantadb login probe", PROBE_FUNCTION, BgWorkerStart_ConsistentState,.connects = true};
 	static int64 started_us = 0;
 	static uint32 answered = 0;
 	uint32		asked = pg_atomic_read_u32(&qdb_vitals->failed_logins);
-	QdbWorker	worker = {"quantadb login probe", PROBE_FUNCTION, BgWorkerStart_ConsistentState,.connects = true};
 
-	if (qdb_worker_is_running(&handle))
+	if (qdb_worker_is_running(&worker))
 	{
 		if (qdb_co.now_us - started_us > PROBE_LIMIT_US)
-			TerminateBackgroundWorker(handle);
+			qdb_stop_worker(&worker);
 		return;
 	}
 	if ((failure->first_us == 0 && asked == answered) || qdb_co.now_us - started_us < Max(stall_us / 4, MIN_PAUSE_US))
@@ -201,7 +200,7 @@ run_probes(const QdbLoginFailure *failure, int64 stall_us)
 	started_us = qdb_co.now_us;
 	worker.arg = ObjectIdGetDatum(failure->first_us != 0 ? failure->database :
 								  pg_atomic_read_u32(&qdb_vitals->failed_database));
-	if (qdb_start_worker(&worker, &handle))
+	if (qdb_start_worker(&worker))
 		answered = asked;
 }
 

@@ -32,8 +32,9 @@
 
 #define REQUESTED_PROBLEM	"the node is being cloned on request"
 
-static BackgroundWorkerHandle *worker = NULL;
-static int64 next_start_us = 0;
+static QdbWorker worker = {
+	"quantadb resync", "qdb_resync_main", BgWorkerStart_PostmasterStart,.notifies = true,.pause_us = START_US
+};
 static bool wanted = false;		/* a member's clone */
 static uint64 requested_epoch = 0;	/* in which a user asked for it; 0: none */
 static int64 failed_us = 0;		/* when it had to give up; 0: never */
@@ -55,21 +56,14 @@ qdb_resync_running(void)
 bool
 qdb_resync_may_start(void)
 {
-	return qdb_co.now_us >= next_start_us;
+	return qdb_now_us() >= worker.due_us;
 }
 
 void
 qdb_start_resync(QdbResyncTask task)
 {
-	QdbWorker	resync = {
-		"quantadb resync", "qdb_resync_main", BgWorkerStart_PostmasterStart,
-		.notifies = true,.arg = Int32GetDatum((int32) task)
-	};
-
-	next_start_us = qdb_co.now_us + START_US;
-	if (!qdb_start_worker(&resync, &worker))
-		ereport(LOG, (errmsg("[cluster] could not start resynchronization: no background worker slot is free"),
-					  errhint("Increase max_worker_processes.")));
+	worker.arg = Int32GetDatum((int32) task);
+	(void) qdb_start_worker(&worker);
 }
 
 static void
@@ -116,7 +110,7 @@ take_part(void)
 	set_phase(QDB_CLONE_CONNECTING);
 	leave_us = 0;
 	leave_answered = leave_sent = false;
-	next_start_us = 0;
+	worker.due_us = 0;
 	qdb_shared->joining = true;
 }
 
