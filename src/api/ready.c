@@ -23,6 +23,7 @@
 #include "utils/wait_event.h"
 
 #include "api/sql.h"
+#include "base/connect.h"
 #include "base/hosts.h"
 #include "base/problems.h"
 #include "net/channel.h"
@@ -92,22 +93,20 @@ typedef enum Reached
 static Reached
 connect_once(struct sockaddr_storage *address, int port, int *error)
 {
-	socklen_t	length = sizeof(*error);
-	int			fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int			fd;
 
-	*error = 0;
+	qdb_set_port(address, port);
+	fd = qdb_begin_connect(address, NULL, error);
 	if (fd < 0)
 		return UNCLEAR;
-	qdb_set_port(address, port);
-	if (connect(fd, (struct sockaddr *) address, qdb_address_size(address)) != 0)
-		*error = errno;
 	if (*error == EINPROGRESS)
 	{
-		if ((WaitLatchOrSocket(NULL, WL_SOCKET_CONNECTED | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, fd,
-							   CONNECT_MS, qdb_wait_event(QDB_WAIT_MEMBERSHIP)) & WL_SOCKET_CONNECTED) == 0 ||
-			getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &length) != 0)
-			*error = ETIMEDOUT;
+		(void) WaitLatchOrSocket(NULL, WL_SOCKET_CONNECTED | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, fd,
+								 CONNECT_MS, qdb_wait_event(QDB_WAIT_MEMBERSHIP));
+		*error = qdb_connect_result(fd);
 	}
+	if (*error == EINPROGRESS)
+		*error = ETIMEDOUT;
 	close(fd);
 	return *error == 0 ? REACHED : *error == ECONNREFUSED ? UNREACHABLE : UNCLEAR;
 }

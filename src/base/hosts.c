@@ -21,6 +21,7 @@
 #include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/un.h>
 
 #include "lib/stringinfo.h"
 
@@ -60,6 +61,8 @@ qdb_set_port(struct sockaddr_storage *address, int port)
 socklen_t
 qdb_address_size(const struct sockaddr_storage *address)
 {
+	if (address->ss_family == AF_UNIX)
+		return sizeof(struct sockaddr_un);
 	return address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
 }
 

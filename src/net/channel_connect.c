@@ -15,6 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/connect.h"
+
 #define USER_TIMEOUT_MS			10000
 
 static void
@@ -78,6 +80,15 @@ connected(QdbChannel *channel)
 		qdb_channel_shake_hands(channel);
 }
 
+static void
+take_result(QdbChannel *channel, int error)
+{
+	if (error == 0)
+		connected(channel);
+	else if (error != EINPROGRESS)
+		qdb_channel_fail(channel, "could not connect", error);
+}
+
 /* Connects as soon as it is known where to. */
 static void
 go_out(QdbChannel *channel)
@@ -85,6 +96,7 @@ go_out(QdbChannel *channel)
 	struct sockaddr_storage address;
 	const char *why = "";
 	QdbLookup	lookup = qdb_next_address(channel->host, &address, &why);
+	int			error;
 
 	if (lookup == QDB_LOOKUP_FAILED)
 		qdb_channel_fail(channel, why, 0);
@@ -96,17 +108,8 @@ go_out(QdbChannel *channel)
 		qdb_channel_fail(channel, "quantadb.development_plaintext only allows loopback addresses", 0);
 		return;
 	}
-	channel->fd = socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (channel->fd < 0)
-	{
-		qdb_channel_fail(channel, "could not create a socket", errno);
-		return;
-	}
-	set_options(channel->fd);
-	if (connect(channel->fd, (struct sockaddr *) &address, qdb_address_size(&address)) == 0)
-		connected(channel);
-	else if (errno != EINPROGRESS)
-		qdb_channel_fail(channel, "could not connect", errno);
+	channel->fd = qdb_begin_connect(&address, set_options, &error);
+	take_result(channel, error);
 }
 
 static QdbChannel *
@@ -174,23 +177,10 @@ qdb_channel_accepted(int fd, bool strangers)
 void
 qdb_channel_finish_connect(QdbChannel *channel)
 {
-	int			error = 0;
-	socklen_t	len = sizeof(error);
-	struct sockaddr_storage peer;
-	socklen_t	peer_len = sizeof(peer);
-
 	if (channel->fd < 0)
-	{
 		go_out(channel);
-		return;
-	}
-	if (getsockopt(channel->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
-		error = errno;
-	if (error != 0)
-		qdb_channel_fail(channel, "could not connect", error);
-	else if (getpeername(channel->fd, (struct sockaddr *) &peer, &peer_len) == 0)
-		connected(channel);
-	/* else: still under way */
+	else
+		take_result(channel, qdb_connect_result(channel->fd));
 }
 
 bool

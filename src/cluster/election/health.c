@@ -32,6 +32,7 @@
 #include "storage/pmsignal.h"
 #include "utils/wait_event.h"
 
+#include "base/connect.h"
 #include "base/datadir/datadir.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
@@ -81,28 +82,28 @@ is_insertion_stuck(uint64 flush)
 static int
 begin_connect(void)
 {
-	struct sockaddr_un local = {.sun_family = AF_UNIX};
-	struct sockaddr_in tcp = {.sin_family = AF_INET,.sin_port = htons(PostPortNumber)};
+	struct sockaddr_storage address = {0};
+	struct sockaddr_un *local = (struct sockaddr_un *) &address;
 	const char *folder = Unix_socket_directories;
 	size_t		length = folder != NULL ? strcspn(folder, ", ") : 0;
-	bool		is_local = length > 0 && folder[0] != '"' && length + 24 < sizeof(local.sun_path);
-	int			fd = socket(is_local ? AF_UNIX : AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	int			rc;
+	int			error;
+	int			fd;
 
-	if (fd < 0)
-		return -1;
-	if (is_local)
+	if (length > 0 && folder[0] != '"' && length + 24 < sizeof(local->sun_path))
 	{
-		snprintf(local.sun_path, sizeof(local.sun_path), "%.*s/.s.PGSQL.%d", (int) length, folder, PostPortNumber);
-		rc = connect(fd, (struct sockaddr *) &local, sizeof(local));
+		address.ss_family = AF_UNIX;
+		snprintf(local->sun_path, sizeof(local->sun_path), "%.*s/.s.PGSQL.%d", (int) length, folder, PostPortNumber);
 	}
 	else
 	{
-		tcp.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-		rc = connect(fd, (struct sockaddr *) &tcp, sizeof(tcp));
+		address.ss_family = AF_INET;
+		((struct sockaddr_in *) &address)->sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+		qdb_set_port(&address, PostPortNumber);
 	}
+	fd = qdb_begin_connect(&address, NULL, &error);
+
 	/* EAGAIN: so many wait already that the kernel takes no more. */
-	if (rc == 0 || errno == EINPROGRESS || errno == EAGAIN)
+	if (fd < 0 || error == 0 || error == EINPROGRESS || error == EAGAIN)
 		return fd;
 	close(fd);
 	return -1;

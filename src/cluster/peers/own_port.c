@@ -15,12 +15,12 @@
  */
 #include "postgres.h"
 
-#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "postmaster/postmaster.h"
 
+#include "base/connect.h"
 #include "cluster/peers/peers.h"
 
 #define CHECK_US			(10 * 1000 * 1000)
@@ -50,18 +50,15 @@ static bool
 is_refused(const struct sockaddr_storage *address)
 {
 	struct sockaddr_storage target = *address;
-	int			fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	struct pollfd ready = {.fd = fd,.events = POLLOUT};
-	int			error = 0;
-	socklen_t	length = sizeof(error);
+	int			error;
+	int			fd;
 
+	qdb_set_port(&target, PostPortNumber);
+	fd = qdb_begin_connect(&target, NULL, &error);
 	if (fd < 0)
 		return false;
-	qdb_set_port(&target, PostPortNumber);
-	if (connect(fd, (struct sockaddr *) &target, qdb_address_size(&target)) != 0)
-		error = errno;
-	if (error == EINPROGRESS && (poll(&ready, 1, 0) != 1 || getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length) != 0))
-		error = 0;
+	if (error == EINPROGRESS)
+		error = qdb_connect_result(fd);
 	close(fd);
 	return error == ECONNREFUSED;
 }

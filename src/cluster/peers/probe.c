@@ -19,10 +19,10 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/connect.h"
 #include "cluster/peers/peers.h"
 
 #define ATTEMPT_US			INT64CONST(2000000) /* includes a second SYN */
@@ -65,6 +65,18 @@ end_attempt(Probe *probe, int64 pause_us)
 	probe->next_us = qdb_co.now_us + pause_us;
 }
 
+/*
+ * The handshake then ends with our FIN, so the server has no process that
+ * waits for us.  If the option is refused, one waits until the next tick.
+ */
+static void
+delay_acknowledgments(int fd)
+{
+	int			off = 0;
+
+	(void) setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof(off));
+}
+
 /* A failure to resolve the name or to get a socket says nothing about the other member. */
 static void
 begin_attempt(Probe *probe)
@@ -72,7 +84,7 @@ begin_attempt(Probe *probe)
 	QdbAddresses found;
 	struct sockaddr_storage *address;
 	const char *why;
-	int			off = 0;
+	int			error;
 
 	probe->next_us = qdb_co.now_us + LOOKUP_US;
 	if (qdb_find_host(probe->host, 0, &found, &why) != QDB_LOOKUP_KNOWN)
@@ -80,32 +92,22 @@ begin_attempt(Probe *probe)
 	probe->naddresses = found.n;
 	address = &found.list[probe->address % found.n];
 	qdb_set_port(address, probe->port);
-	probe->fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	probe->fd = qdb_begin_connect(address, delay_acknowledgments, &error);
 	if (probe->fd < 0)
 		return;
 	probe->connecting = true;
 	probe->started_us = qdb_co.now_us;
-
-	/*
-	 * The handshake then ends with our FIN, so the server has no process that
-	 * waits for us.  If the option is refused, one waits until the next tick.
-	 */
-	(void) setsockopt(probe->fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof(off));
-	if (connect(probe->fd, (struct sockaddr *) address, qdb_address_size(address)) != 0 && errno != EINPROGRESS)
+	if (error != 0 && error != EINPROGRESS)
 		close_socket(probe);
 }
 
 static bool
 has_connected(Probe *probe)
 {
-	struct pollfd ready = {.fd = probe->fd,.events = POLLOUT};
-	int			error = 0;
-	socklen_t	length = sizeof(error);
+	int			error = probe->connecting ? qdb_connect_result(probe->fd) : EINPROGRESS;
 
-	if (!probe->connecting || poll(&ready, 1, 0) != 1)
+	if (error == EINPROGRESS)
 		return false;
-	if (getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &error, &length) != 0)
-		error = errno;
 	close_socket(probe);
 	return error == 0;
 }
