@@ -168,7 +168,7 @@ after_transaction(void)
 static void
 announce(char status)
 {
-	bool		announces = qdb_route_hello->version2 && (status == 'I' ? has_citus && !qdb_is_citus_session() : has_written);
+	bool		announces = status == 'I' ? has_citus && !qdb_is_citus_session() : has_written;
 
 	qdb_set_pin(QDB_PIN_DISTRIBUTED, announces);
 	announced_status = announces ? status : 0;

@@ -358,9 +358,8 @@ describe_block(QdbReading *reading)
 }
 
 /*
- * Called at the end of each request.  The primary could not be given a statement without a shape.  A reload
- * replaces the session's defaults, such as TimeZone, with those of this server.  The router cannot order a read on a
- * timeline that it does not know yet.
+ * Called at the end of each request.  A reload replaces the session's defaults, such as TimeZone, with those of this
+ * server.  The router cannot order a read on a timeline that it does not know yet.
  */
 void
 qdb_report_reading(char status, TimeLineID timeline)
@@ -371,7 +370,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 	calls_user_code = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
-	if (qdb_move_prepares_statements() || PgReloadTime != first_reload)
+	if (PgReloadTime != first_reload)
 		exit_silently();
 	memset(reading, 0, sizeof(*reading));
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);

@@ -503,7 +503,7 @@ send_pins(StringInfo into, uint16 held)
 	if (sent && sent_pins == held && sent_resend == qdb_router_resend)
 		return false;
 	note.kind = QDB_NOTE_HOLDS;
-	note.holds.pins = qdb_route_hello->version2 ? held : qdb_pins_for_version1(held);
+	note.holds.pins = held;
 	note.holds.resend = qdb_router_resend;
 	qdb_put_note(into, &note);
 	if (into == NULL)

@@ -44,6 +44,14 @@ update_size_pin(void)
 	qdb_set_pin(QDB_PIN_SIZE, long_statement || long_settings);
 }
 
+/* This lasts until all statements are deallocated. */
+void
+qdb_pin_long_statement(void)
+{
+	long_statement = true;
+	update_size_pin();
+}
+
 static void
 send_statement(const char *name, const char *text, size_t length)
 {
