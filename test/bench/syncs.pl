@@ -55,6 +55,7 @@ for my $delay (@delays)
 		printf "syncs %d ms longer, %2d clients: %.0f commits/s; ratio to ANY 1 (*) %s, to asynchronous %s%s\n",
 		  $delay, $clients, median(@{ $rates->{ours} }), (map { summary(ratios(@$rates{ 'ours', $_ })) } qw(quorum async)),
 		  $rates->{late} ? ', to send_unflushed = off ' . summary(ratios(@$rates{qw(ours late)})) : '';
+		cmp_ok(median(@{ $rates->{ours} }), '>', 0, "commits complete with $clients clients and $delay ms");
 		target("$clients clients, slow disk, over ANY 1 (*)",
 			'>=', $least_over_quorum{$clients}, ratios(@$rates{qw(ours quorum)}))
 		  if $delay == 2 && $least_over_quorum{$clients};
@@ -64,5 +65,4 @@ for my $delay (@delays)
 		$c->kill_all($_) for $c->all;
 	}
 }
-ok(1, 'measured');
 done_testing();

@@ -11,6 +11,7 @@
 #	large		it is in test/t/long, or needs the packages of "deps.sh long"
 #	on_18		it runs on PostgreSQL 18 instead of the server under test
 #	seconds		how long it usually takes
+#	may_skip	it needs Citus or a later PostgreSQL, so a skip is expected
 #	required	it fails instead of being skipped; set by run.pl
 #	root		it needs root
 #	disk		its data must be on a real file system
@@ -21,7 +22,6 @@ use strict;
 use warnings;
 
 my $default_seconds = 10;
-my %earlier_names = (trixie => 'version_17', forky => 'version_18');
 
 sub read_file
 {
@@ -78,6 +78,7 @@ sub cluster_test
 		subject => $subject,
 		server => [ qw(perl -Itest/lib), $file ],
 		tiers => \%tiers,
+		may_skip => $tiers{citus},
 		large => $subject eq 'long',
 		disk => $subject eq 'long',
 		root => scalar($source =~ /^use QuantaNet\b/m),
@@ -101,11 +102,12 @@ sub all_tests
 	}
 	for my $line (grep { /\S/ } map { s/#.*//r } split /\n/, $schedule)
 	{
-		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|long|disk|18|versions))*)\s*$/
+		my ($key, $seconds, $flags) = $line =~ /^(\w+)\s+(\d+)((?:\s+(?:quick|long|disk|18|versions|newer))*)\s*$/
 		  or die "invalid line in test/schedule: $line\n";
 		my $test = $by_key{$key} or die "test/schedule names \"$key\", which is not a test\n";
 		$test->{seconds} = $seconds;
 		$test->{disk} = 1 if $flags =~ /disk/;
+		$test->{may_skip} = 1 if $flags =~ /newer/;
 		if (my ($moved) = $flags =~ /(quick|long)/)
 		{
 			delete $test->{tiers}{rest};
@@ -113,8 +115,8 @@ sub all_tests
 		}
 		$test->{tiers}{versions} = 1 if $flags =~ /quick|versions|18/ && $flags !~ /long/;
 		my $tier = $flags =~ /long/ ? 'long' : 'rest';
-		push @tests, { %$test, name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, tiers => { $tier => 1 } }
-		  if $flags =~ /18/;
+		my %on_18 = (name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, may_skip => 0);
+		push @tests, { %$test, %on_18, tiers => { $tier => 1 } } if $flags =~ /18/;
 	}
 	return @tests;
 }
@@ -124,7 +126,6 @@ sub all_tests
 sub named
 {
 	my ($word, @tests) = @_;
-	$word = $earlier_names{$word} // $word;
 	my @found = grep { $_->{name} eq $word || ($_->{subject} // '') eq $word } @tests;
 	@found = grep { !$_->{on_18} && ($_->{title} // '') eq $word } @tests if !@found;
 	@found = grep { !$_->{on_18} && $_->{name} =~ /^\Q$word\E_/ } @tests if !@found && $word =~ /^\d+$/;

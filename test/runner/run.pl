@@ -32,7 +32,7 @@ die "TEST_JOBS must be a positive number\n" if $jobs !~ /^[1-9]\d*$/;
 $jobs = 16 if $jobs > 16;		# each has a thousand ports
 my @tests = Schedule::select_tests($tier, $only, Schedule::all_tests(Schedule::read_file('test/schedule')));
 # Other tiers skip the tests of Citus without it, so a skip here would mean that they never run.
-$_->{required} = $tier eq 'citus' || $ENV{QUANTADB_NO_SKIP} for @tests;
+$_->{required} = $tier eq 'citus' || ($ENV{QUANTADB_NO_SKIP} && !$_->{may_skip}) for @tests;
 my @as_root = $> == 0 ? () : qw(sudo -n);
 my @unshare = qw(unshare --net --ipc --mount --pid --fork --kill-child --mount-proc);
 my $isolated = system("@as_root @unshare true >/dev/null 2>&1") == 0;

@@ -18,7 +18,6 @@ is(selected('quick', ''), 'unit 020', 'a tier runs its longest test first');
 like(selected('rest', ''), qr/^033 (?!.*\b(?:020|unit|200)\b)/, 'the rest has neither quick nor long tests');
 like(selected('all', ''), qr/^033 unit 020 (?!.*\b200\b)/, 'all is quick and rest');
 is(selected('quick', '033 200 lint 033'), '033 200 lint', 'ONLY selects from every tier, and each test once');
-is(selected('quick', 'trixie forky'), 'version_17 version_18', 'the names of release 0.3.0 still work');
 is(selected('quick', 'witness'), join(' ', map { m{/(\d+)_} } glob 'test/t/witness/*.pl'),
 	'a subject selects its directory');
 unlike(selected('quick', 'rewind'), qr/203/, 'a word that matches short tests selects no long one');
@@ -34,6 +33,8 @@ like(selected('quick', 'chaos_'), qr/091 092/, 'and part of a name every test th
 my @by_name = Schedule::all_tests("inert 77 quick 18\n");
 is(join(' ', map { "$_->{name} $_->{seconds}" } Schedule::select_tests('quick', 'inert on_18', @by_name)),
 	'001_inert 77 001_inert_on_18 77', 'the schedule accepts names');
+my @may_skip = grep { $_->{may_skip} && !$_->{tiers}{citus} } Schedule::all_tests("inert 1 18 newer\n");
+is(join(' ', map { $_->{name} } @may_skip), '001_inert', 'only a marked test may be skipped, and never on 18');
 my @with_citus = grep { Schedule::read_file($_) =~ /\brequire_citus\(/ } glob 'test/t/*/*.pl';
 is(join(' ', sort map { $_->{file} } Schedule::select_tests('citus', '', @tests)), join(' ', sort @with_citus),
 	'make test-citus runs every test that needs Citus');
