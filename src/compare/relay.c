@@ -124,8 +124,6 @@ pursue(uint64 member, const QdbCompareMessage *request, bool unsent)
 
 	if (member != qdb_co.self.member && (peer == NULL || !peer->out_up || peer->level == 0))
 		return "the node is unreachable";
-	if (member != qdb_co.self.member && !peer->compares)
-		return "the node runs a release that cannot compare tables";
 	return !unsent || send_message(member, request) ? NULL : "the node is unreachable";
 }
 

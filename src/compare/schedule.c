@@ -39,7 +39,7 @@ newest_damage(void)
 	return number;
 }
 
-/* Changes when a standby that can be compared starts, or a member reports damage.  0 if there is no such standby. */
+/* Changes when a streaming standby starts, or a member reports damage.  0 if there is no such standby. */
 static uint64
 identify_standbys(void)
 {
@@ -50,7 +50,7 @@ identify_standbys(void)
 		const QdbPeer *peer = qdb_mesh_slot(i);
 		const QdbMember *member = peer->member != 0 ? qdb_member_by_id(qdb_co.state, peer->member) : NULL;
 
-		if (member != NULL && !member->witness && peer->compares && qdb_is_streaming_standby(peer->member))
+		if (member != NULL && !member->witness && qdb_is_streaming_standby(peer->member))
 			sum += (peer->member << 32) + peer->told_boot;
 	}
 	return sum != 0 ? sum + newest_damage() : 0;

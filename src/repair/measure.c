@@ -159,7 +159,7 @@ is_part_of_round(const QdbLength *length)
 static bool
 has_other_copies(void)
 {
-	return qdb_page_position().timeline == 0 || (qdb_shared_repair->peers & ~qdb_shared_repair->outdated) != 0;
+	return qdb_page_position().timeline == 0 || qdb_shared_repair->peers != 0;
 }
 
 static void

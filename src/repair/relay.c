@@ -41,7 +41,6 @@ publish_peers(void)
 {
 	uint32		peers = 0;
 	uint32		reachable = 0;
-	uint32		outdated = 0;
 
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
@@ -52,14 +51,11 @@ publish_peers(void)
 			continue;
 		peers |= 1U << i;
 		qdb_shared_repair->members[i] = member->id;
-		if (peer->serves_pages && qdb_peer_connected(peer))
+		if (qdb_peer_connected(peer))
 			reachable |= 1U << i;
-		else if (qdb_peer_connected(peer) && peer->told_boot != 0)
-			outdated |= 1U << i;
 	}
 	qdb_shared_repair->peers = peers;
 	qdb_shared_repair->reachable = reachable;
-	qdb_shared_repair->outdated = outdated;
 }
 
 /* If a message is lost, the request is repeated. */

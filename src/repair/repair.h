@@ -82,7 +82,6 @@ typedef struct QdbSharedRepair
 	uint32		peers;			/* the other members that store tables */
 	uint64		members[QDB_MAX_MEMBERS];	/* in those slots */
 	uint32		reachable;		/* those of them that can be asked */
-	uint32		outdated;		/* and those whose release cannot be asked */
 	bool		has_no_worker_slot;
 	bool		scrub_is_due;
 
