@@ -18,7 +18,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -30,6 +29,7 @@
 #include "common/file_perm.h"
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
+#include "base/datadir/tablespaces.h"
 #include "resync/clone.h"
 #include "failover/database_copy.h"
 #include "failover/own_wal.h"
@@ -164,20 +164,13 @@ fetch_range(QdbClone *clone, const QdbWalPath *path, XLogRecPtr from, XLogRecPtr
 static void
 unstage_wal(void)
 {
-	DIR		   *dir = AllocateDir(STAGED_WAL);
-	struct dirent *entry;
+	QdbListing	dir = {STAGED_WAL};
 
-	while ((entry = ReadDir(dir, STAGED_WAL)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		char		path[MAXPGPATH];
-
-		if (!IsXLogFileName(entry->d_name))
-			continue;
-		snprintf(path, sizeof(path), STAGED_WAL "/%s", entry->d_name);
-		if (unlink(path) != 0)
-			ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", path)));
+		if (IsXLogFileName(dir.name) && unlink(dir.path) != 0)
+			ereport(ERROR, (errcode_for_file_access(), errmsg("could not remove file \"%s\": %m", dir.path)));
 	}
-	FreeDir(dir);
 }
 
 static bool
@@ -356,17 +349,13 @@ typedef void (*NameVisit) (QdbStage *stage, const char *name);
 static void
 visit_files(QdbStage *stage, const char *path, NameVisit visit)
 {
-	DIR		   *dir = AllocateDir(path);
-	char		child[MAXPGPATH];
-	struct stat st;
-	const char *name;
+	QdbListing	dir = {path,.with_status = true};
 
-	while ((name = qdb_next_child(dir, path, child, &st)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		if (S_ISREG(st.st_mode))
-			visit(stage, name);
+		if (S_ISREG(dir.status.st_mode))
+			visit(stage, dir.name);
 	}
-	FreeDir(dir);
 }
 
 static void
@@ -412,29 +401,17 @@ static void
 list_garbage(void)
 {
 	FILE	   *list = AllocateFile(QDB_CLONE_GARBAGE, PG_BINARY_W);
-	DIR		   *dir = AllocateDir("pg_tblspc");
-	struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS};
+	QdbTablespace space;
 
 	if (list == NULL)
 		ereport(ERROR, (errcode_for_file_access(),
 						errmsg("could not create file \"%s\": %m", QDB_CLONE_GARBAGE)));
-	while ((entry = ReadDir(dir, "pg_tblspc")) != NULL)
+	while (qdb_next_tablespace(&links, &space))
 	{
-		char		link[MAXPGPATH];
-		char		target[MAXPGPATH];
-		ssize_t		n;
-
-		snprintf(link, sizeof(link), "pg_tblspc/%s", entry->d_name);
-		n = readlink(link, target, sizeof(target) - 1);
-		if (n < 0 && errno != EINVAL)
-			ereport(ERROR, (errcode_for_file_access(), errmsg("could not read symbolic link \"%s\": %m", link)));
-		if (n <= 0)
-			continue;
-		target[n] = '\0';
-		if (strchr(target, '\n') == NULL)
-			fprintf(list, "%s/%s\n", target, TABLESPACE_VERSION_DIRECTORY);
+		if (space.location[0] != '\0' && strchr(space.location, '\n') == NULL)
+			fprintf(list, "%s/%s\n", space.location, TABLESPACE_VERSION_DIRECTORY);
 	}
-	FreeDir(dir);
 	if (FreeFile(list) != 0)
 		ereport(ERROR, (errcode_for_file_access(),
 						errmsg("could not write file \"%s\": %m", QDB_CLONE_GARBAGE)));
@@ -444,26 +421,20 @@ list_garbage(void)
 static void
 sync_tablespaces(void)
 {
-	DIR		   *dir = AllocateDir(QDB_CLONE_DIR "/pg_tblspc");
-	struct dirent *entry;
+	QdbListing	links = {QDB_CLONE_DIR "/" QDB_TABLESPACE_LINKS};
+	QdbTablespace space;
 	uint64		synced = 0;
 
-	while ((entry = ReadDir(dir, QDB_CLONE_DIR "/pg_tblspc")) != NULL)
+	while (qdb_next_tablespace(&links, &space))
 	{
-		char		path[MAXPGPATH];
-		int			fd;
+		int			fd = OpenTransientFile(space.link, O_RDONLY | PG_BINARY);
 
-		if (entry->d_name[0] == '.')
-			continue;
-		snprintf(path, sizeof(path), QDB_CLONE_DIR "/pg_tblspc/%s", entry->d_name);
-		fd = OpenTransientFile(path, O_RDONLY | PG_BINARY);
 		if (fd < 0 || syncfs(fd) != 0)
 			ereport(ERROR, (errcode_for_file_access(),
-							errmsg("could not fsync \"%s\": %m", path)));
+							errmsg("could not fsync \"%s\": %m", space.link)));
 		CloseTransientFile(fd);
-		qdb_stage_sync_tree(path, &synced);
+		qdb_stage_sync_tree(space.link, &synced);
 	}
-	FreeDir(dir);
 }
 
 static bool

@@ -27,6 +27,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "base/datadir/statuses.h"
 #include "resync/rewind.h"
 #include "server/files.h"
@@ -94,10 +95,29 @@ is_from_diverged_wal(const QdbRewind *rewind, const RelFileLocator *locator)
 		hash_search(rewind->databases, &database, HASH_FIND, NULL) != NULL;
 }
 
+static void
+note_file(QdbRewind *rewind, const char *path, const struct stat *status, int64 from)
+{
+	Removal		removal = {.path = pstrdup(path),.is_truncated = from != QDB_WHOLE_FILE,.from = Max(from, 0)};
+
+	if (!S_ISREG(status->st_mode) || (removal.size = status->st_size) <= removal.from)
+		return;
+	removal.is_status = qdb_rewind_needs_statuses(rewind, path);
+	if (removal.is_status ||
+		(locate(&removal) && !is_disposable(&removal) && !is_from_diverged_wal(rewind, &removal.locator)))
+		rewind->removals = lappend(rewind->removals, memcpy(palloc(sizeof(removal)), &removal, sizeof(removal)));
+}
+
+static bool
+note_file_in_tree(const char *path, const struct stat *status, void *rewind)
+{
+	note_file(rewind, path, status, QDB_WHOLE_FILE);
+	return true;
+}
+
 void
 qdb_rewind_note_removal(QdbRewind *rewind, const char *path, int64 from)
 {
-	Removal		removal = {.path = pstrdup(path),.is_truncated = from != QDB_WHOLE_FILE,.from = Max(from, 0)};
 	struct stat st;
 
 	if (stat(path, &st) != 0)
@@ -106,24 +126,9 @@ qdb_rewind_note_removal(QdbRewind *rewind, const char *path, int64 from)
 			ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", path)));
 	}
 	else if (S_ISDIR(st.st_mode))
-	{
-		DIR		   *dir = AllocateDir(path);
-		char		child[MAXPGPATH];
-
-		while (qdb_next_child(dir, path, child, &st) != NULL)
-		{
-			if (!S_ISLNK(st.st_mode))
-				qdb_rewind_note_removal(rewind, child, QDB_WHOLE_FILE);
-		}
-		FreeDir(dir);
-	}
-	else if (S_ISREG(st.st_mode) && (removal.size = st.st_size) > removal.from)
-	{
-		removal.is_status = qdb_rewind_needs_statuses(rewind, path);
-		if (removal.is_status ||
-			(locate(&removal) && !is_disposable(&removal) && !is_from_diverged_wal(rewind, &removal.locator)))
-			rewind->removals = lappend(rewind->removals, memcpy(palloc(sizeof(removal)), &removal, sizeof(removal)));
-	}
+		(void) qdb_visit_tree(path, QDB_RAISE_FAILURE, note_file_in_tree, rewind);
+	else
+		note_file(rewind, path, &st, from);
 }
 
 static void

@@ -23,6 +23,7 @@
 #include "common/relpath.h"
 #include "base/datadir/file.h"
 #include "base/datadir/nested_tablespace.h"
+#include "base/datadir/tablespaces.h"
 #include "failover/failover.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
@@ -328,29 +329,26 @@ remove_tree(QdbRewind *rewind, const char *path)
 static void
 remove_extra(FileWork *work, const char *path)
 {
-	DIR		   *dir = AllocateDir(path);
-	char		child[MAXPGPATH];
-	struct stat st;
+	QdbListing	dir = {path,.with_status = true};
 
-	while (qdb_next_child(dir, path, child, &st) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		if (strcmp(child, XLOG_CONTROL_FILE) == 0)
+		if (strcmp(dir.path, XLOG_CONTROL_FILE) == 0)
 			continue;
-		if (strlen(child) < QDB_SERVED_PATH_SIZE &&
-			hash_search(work->files, child, HASH_FIND, NULL) != NULL)
+		if (strlen(dir.path) < QDB_SERVED_PATH_SIZE &&
+			hash_search(work->files, dir.path, HASH_FIND, NULL) != NULL)
 		{
-			if (S_ISDIR(st.st_mode))
-				remove_extra(work, child);
+			if (S_ISDIR(dir.status.st_mode))
+				remove_extra(work, dir.path);
 		}
-		else if (S_ISDIR(st.st_mode))
+		else if (S_ISDIR(dir.status.st_mode))
 		{
-			if (!qdb_directory_holds_tablespace(child))
-				remove_tree(work->rewind, child);
+			if (!qdb_directory_holds_tablespace(dir.path))
+				remove_tree(work->rewind, dir.path);
 		}
 		else
-			remove_file(work->rewind, child);
+			remove_file(work->rewind, dir.path);
 	}
-	FreeDir(dir);
 }
 
 static bool
@@ -370,30 +368,21 @@ has_tablespace(const FileWork *work, const char *name)
 static void
 compare_tablespaces(FileWork *work)
 {
-	DIR		   *dir = AllocateDir("pg_tblspc");
-	struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS};
+	QdbTablespace own;
 	ListCell   *cell;
 
-	while ((entry = ReadDir(dir, "pg_tblspc")) != NULL)
+	while (qdb_next_tablespace(&links, &own))
 	{
-		char		path[MAXPGPATH];
-		char		version[MAXPGPATH];
-
-		/* Any other name is the user's, and can be the location of a tablespace. */
-		if (strspn(entry->d_name, "0123456789") != strlen(entry->d_name))
-			continue;
-		snprintf(path, sizeof(path), "pg_tblspc/%s", entry->d_name);
-		snprintf(version, sizeof(version), "%s/%s", path, TABLESPACE_VERSION_DIRECTORY);
-		if (has_tablespace(work, entry->d_name) || hash_search(work->files, path, HASH_FIND, NULL) != NULL)
+		if (has_tablespace(work, links.name) || hash_search(work->files, own.link, HASH_FIND, NULL) != NULL)
 		{
-			if (qdb_file_exists(version))
-				remove_extra(work, version);
+			if (!qdb_tablespace_is_missing(&own))
+				remove_extra(work, own.files);
 			continue;
 		}
-		remove_tree(work->rewind, version);
-		qdb_stage_add_remove_tree(work->rewind->stage, path);
+		remove_tree(work->rewind, own.files);
+		qdb_stage_add_remove_tree(work->rewind->stage, own.link);
 	}
-	FreeDir(dir);
 	foreach(cell, work->tablespaces)
 	{
 		QdbManifestEntry *space = lfirst(cell);

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
-#include "miscadmin.h"
 #include "storage/fd.h"
 
 static QdbPresence
@@ -55,25 +54,6 @@ bool
 qdb_name_exists(const char *path)
 {
 	return require_known(qdb_name_presence(path), path);
-}
-
-const char *
-qdb_next_child(DIR *dir, const char *path, char *child, struct stat *status)
-{
-	const struct dirent *entry;
-
-	while ((entry = ReadDir(dir, path)) != NULL)
-	{
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		CHECK_FOR_INTERRUPTS();
-		snprintf(child, MAXPGPATH, "%s/%s", path, entry->d_name);
-		if (lstat(child, status) == 0)
-			return entry->d_name;
-		if (errno != ENOENT)
-			ereport(ERROR, (errcode_for_file_access(), errmsg("could not stat file \"%s\": %m", child)));
-	}
-	return NULL;
 }
 
 /* Keeps the errno of an earlier failure. */

@@ -31,12 +31,6 @@ extern QdbPresence qdb_name_presence(const char *path);
 extern bool qdb_file_exists(const char *path);
 extern bool qdb_name_exists(const char *path);
 
-/*
- * Returns the next name in a directory, or NULL, and fills in its path and the result of lstat().  Skips an entry that
- * has been removed meanwhile, and raises an error for other failures.  child has MAXPGPATH bytes.
- */
-extern const char *qdb_next_child(DIR *dir, const char *path, char *child, struct stat *status);
-
 /* Reads up to size bytes, without waiting for a pipe.  Returns their number, or -1. */
 extern ssize_t qdb_read_file(const char *path, void *buf, size_t size);
 
