@@ -19,7 +19,7 @@ use File::Find qw(find);
 # Every cycle that is tolerated passes through one of these.  They are files of 0.1.0, apart from
 # core/state/commands, a table that names functions without calling them.  Add no newer file.
 my %exempt = map { $_ => 1 } qw(
-  quantadb api/functions base/base base/datadir/identity base/settings/settings base/shmem
+  quantadb api/functions base/base base/settings/settings base/shmem
   cluster/election/handover cluster/election/leader cluster/membership/recover cluster/peers/heartbeat
   cluster/peers/mesh cluster/proposals cluster/requests core/election/failover core/state/commands core/state/state
   core/state/state_members core/state/state_move core/state/state_settings core/wire/frame net/channel net/keys

@@ -11,7 +11,8 @@
 #ifndef QDB_BASE_DAMAGE_H
 #define QDB_BASE_DAMAGE_H
 
-#include "base/datadir/identity.h"
+#include "base/datadir/durable_file.h"
+#include "core/state/state.h"
 
 #include "access/xlogdefs.h"
 

@@ -26,24 +26,9 @@
 
 #include "base/datadir/file.h"
 #include "base/datadir/floor.h"
-#include "base/datadir/secret_files.h"
-#include "core/wal/mark.h"
 
-#define LOST_FILE		QDB_FLOOR_FILE ".lost"
-#define RAFT_MARK_FILE	QDB_RAFT_DIR "/raft.mark"
-
-#define SLOT_DISTANCE	4096
 #define SYNC_US			(1000 * 1000)
 #define REOPEN_US		(1000 * 1000)
-
-typedef struct FloorSlot
-{
-	uint64		lsn;
-	uint32		timeline;
-	uint32		owner;
-	uint32		unused;
-	uint32		crc;
-} FloorSlot;
 
 /* A floor ends with its membership, with quantadb_recover(), and with a major upgrade. */
 static uint32
@@ -60,51 +45,6 @@ owner_crc(void)
 	return qdb_crc32c(crc, &identity.incarnation, sizeof(identity.incarnation));
 }
 
-static uint32
-slot_crc(const FloorSlot *slot)
-{
-	return qdb_crc32c(SLOT_DISTANCE, slot, offsetof(FloorSlot, crc));
-}
-
-/* Returns the number of valid slots.  Sets *error to the errno of a read that failed, or 0. */
-static int
-read_slots(int fd, uint32 owner, QdbWalMark *floor, int *error)
-{
-	int			valid = 0;
-
-	*error = 0;
-	memset(floor, 0, sizeof(*floor));
-	for (int i = 0; i < 2; i++)
-	{
-		FloorSlot	slot = {0};
-		ssize_t		length = pg_pread(fd, &slot, sizeof(slot), i * SLOT_DISTANCE);
-		QdbWalMark	mark;
-
-		/* A read can overlap with a write of another process. */
-		if (length == sizeof(slot) && slot.crc != slot_crc(&slot))
-			length = pg_pread(fd, &slot, sizeof(slot), i * SLOT_DISTANCE);
-		if (length < 0)
-			*error = errno;
-		if (length != sizeof(slot) || slot.crc != slot_crc(&slot))
-			continue;
-		valid++;
-		mark = qdb_mark(slot.timeline, slot.lsn);
-		if (slot.owner == owner && qdb_mark_precedes(*floor, mark))
-			*floor = mark;
-	}
-	return valid;
-}
-
-static bool
-write_slot(int fd, int number, uint32 owner, QdbWalMark mark)
-{
-	FloorSlot	slot = {mark.lsn, mark.timeline, owner};
-
-	slot.crc = slot_crc(&slot);
-	errno = ENOSPC;				/* for a short write */
-	return pg_pwrite(fd, &slot, sizeof(slot), number * SLOT_DISTANCE) == sizeof(slot);
-}
-
 static int
 read_file(uint32 owner, QdbWalMark *floor, int *error)
 {
@@ -117,7 +57,7 @@ read_file(uint32 owner, QdbWalMark *floor, int *error)
 		memset(floor, 0, sizeof(*floor));
 		return 0;
 	}
-	valid = read_slots(fd, owner, floor, error);
+	valid = qdb_read_floor_slots(fd, owner, floor, error);
 	close(fd);
 	return valid;
 }
@@ -128,7 +68,7 @@ qdb_floor_is_lost(void)
 	QdbWalMark	floor;
 	int			error;
 
-	return read_file(0, &floor, &error) < 2 || qdb_file_presence(LOST_FILE) != QDB_ABSENT;
+	return read_file(0, &floor, &error) < 2 || qdb_file_presence(QDB_FLOOR_LOST_FILE) != QDB_ABSENT;
 }
 
 bool
@@ -163,10 +103,11 @@ open_for_writing(uint32 owner, QdbWalMark *floor)
 	int			fd = BasicOpenFile(QDB_FLOOR_FILE, O_RDWR | O_CREAT | O_CLOEXEC | PG_BINARY);
 	int			error;
 
-	if (fd >= 0 && read_slots(fd, owner, floor, &error) == 2)
+	if (fd >= 0 && qdb_read_floor_slots(fd, owner, floor, &error) == 2)
 		return fd;
-	if (fd >= 0 && (qdb_file_presence(LOST_FILE) == QDB_PRESENT || qdb_write_file(LOST_FILE, "", 0)) &&
-		write_slot(fd, 0, owner, *floor) && write_slot(fd, 1, owner, *floor))
+	if (fd >= 0 &&
+		(qdb_file_presence(QDB_FLOOR_LOST_FILE) == QDB_PRESENT || qdb_write_file(QDB_FLOOR_LOST_FILE, "", 0)) &&
+		qdb_write_floor_slot(fd, 0, owner, *floor) && qdb_write_floor_slot(fd, 1, owner, *floor))
 		return fd;
 	note_outcome(false);
 	if (fd >= 0)
@@ -200,7 +141,7 @@ qdb_raise_floor(TimeLineID timeline, XLogRecPtr record_end)
 	}
 	if (fd < 0 || !qdb_mark_precedes(floor, mark))
 		return;
-	note_outcome(write_slot(fd, next_slot, owner, mark));
+	note_outcome(qdb_write_floor_slot(fd, next_slot, owner, mark));
 	floor = mark;
 	next_slot = 1 - next_slot;
 	qdb_shared->floor_writes++;
@@ -228,11 +169,11 @@ qdb_complete_floor(TimeLineID timeline, XLogRecPtr record_end)
 
 	if (fd < 0)
 		return;
-	ok = (!qdb_mark_precedes(floor, mark) || write_slot(fd, 0, owner, mark)) && pg_fsync(fd) == 0;
+	ok = (!qdb_mark_precedes(floor, mark) || qdb_write_floor_slot(fd, 0, owner, mark)) && pg_fsync(fd) == 0;
 	note_outcome(ok);
 	close(fd);
 	if (ok)
-		qdb_discard_file(LOST_FILE);
+		qdb_discard_file(QDB_FLOOR_LOST_FILE);
 }
 
 void
@@ -262,36 +203,4 @@ qdb_floor_tick(void)
 	if (request.aio_fildes >= 0)
 		close(request.aio_fildes);
 	request.aio_fildes = -1;
-}
-
-static bool
-create_floor(void)
-{
-	char		bytes[SLOT_DISTANCE + sizeof(FloorSlot)] = {0};
-	FloorSlot	slot = {0};
-
-	slot.crc = slot_crc(&slot);
-	memcpy(bytes, &slot, sizeof(slot));
-	memcpy(bytes + SLOT_DISTANCE, &slot, sizeof(slot));
-	if (!qdb_write_file(QDB_FLOOR_FILE, bytes, sizeof(bytes)))
-		return false;
-	qdb_discard_file(LOST_FILE);
-	return true;
-}
-
-/* Releases that keep no floor keep neither a copy of the identity nor a mark of the Raft log. */
-void
-qdb_begin_floor(void)
-{
-	if (qdb_file_presence(QDB_FLOOR_FILE) == QDB_ABSENT && qdb_file_presence(QDB_IDENTITY_COPY) == QDB_ABSENT &&
-		(IsUnderPostmaster || qdb_file_presence(RAFT_MARK_FILE) == QDB_ABSENT))
-		(void) create_floor();
-}
-
-/* On a full disk, a lost floor is better than a server that does not start. */
-bool
-qdb_reset_floor(void)
-{
-	return create_floor() || qdb_file_presence(QDB_FLOOR_FILE) == QDB_ABSENT ||
-		durable_unlink(QDB_FLOOR_FILE, LOG) == 0;
 }

@@ -8,11 +8,9 @@
 #ifndef QDB_BASE_FLOOR_H
 #define QDB_BASE_FLOOR_H
 
-#include "base/datadir/identity.h"
+#include "base/datadir/floor_file.h"
 
 #include "access/xlogdefs.h"
-
-#define QDB_FLOOR_FILE		QDB_DIR "/floor"
 
 /* Call after the flush, with the end of a record.  Does not wait for the disk.  Logs a failure. */
 extern void qdb_raise_floor(TimeLineID timeline, XLogRecPtr record_end);
@@ -34,11 +32,5 @@ extern void qdb_renew_floor(void);
 
 /* In the coordinator, once the member has all WAL that it may have acknowledged.  Logs a failure. */
 extern void qdb_complete_floor(TimeLineID timeline, XLogRecPtr record_end);
-
-/* Before an identity is stored: gives an empty floor to a member that has never had one.  Logs a failure. */
-extern void qdb_begin_floor(void);
-
-/* In the postmaster, when the WAL is replaced.  Durable.  Logs a failure. */
-extern bool qdb_reset_floor(void);
 
 #endif							/* QDB_BASE_FLOOR_H */

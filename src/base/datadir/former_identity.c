@@ -12,8 +12,9 @@
 #include "storage/fd.h"
 
 #include "base/datadir/control_file.h"
+#include "base/datadir/durable_file.h"
 #include "base/datadir/file.h"
-#include "base/datadir/identity.h"
+#include "base/datadir/listing.h"
 
 #define PREFIX			QDB_DIR ".stranger."
 #define MARK_SIZE		32
@@ -21,19 +22,17 @@
 int
 qdb_newest_aside(void)
 {
-	DIR		   *dir = AllocateDir(".");
-	const struct dirent *entry;
+	QdbListing	dir = {"."};
 	int			newest = 0;
 
-	while ((entry = ReadDir(dir, ".")) != NULL)
+	while (qdb_next_name(&dir))
 	{
 		int			number;
 		char		rest;
 
-		if (sscanf(entry->d_name, PREFIX "%9d%c", &number, &rest) == 1)
+		if (sscanf(dir.name, PREFIX "%9d%c", &number, &rest) == 1)
 			newest = Max(newest, number);
 	}
-	FreeDir(dir);
 	return newest;
 }
 
@@ -84,12 +83,12 @@ make_mark(char *mark)
 }
 
 void
-qdb_mark_copy(void)
+qdb_mark_copy(bool is_backup)
 {
 	char		mark[MARK_SIZE];
 
 	(void) make_mark(mark);
-	if (!qdb_has_foreign_label() || qdb_write_file(QDB_DIR "/" QDB_ASIDE_BACKUP, "", 0))
+	if (!is_backup || qdb_write_file(QDB_DIR "/" QDB_ASIDE_BACKUP, "", 0))
 		(void) qdb_write_file(QDB_DIR "/" QDB_ASIDE_COPY, mark, strlen(mark));
 }
 

@@ -38,7 +38,7 @@ extern bool qdb_aside_has(const char *file);
 extern bool qdb_aside_create(const char *file, int elevel);
 
 /* Called before the identity of a copy is set aside.  Logs a failure. */
-extern void qdb_mark_copy(void);
+extern void qdb_mark_copy(bool is_backup);
 
 /* Is this a copy that has not been retired? */
 extern bool qdb_is_marked_copy(void);

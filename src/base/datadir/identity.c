@@ -24,16 +24,15 @@
 #include <unistd.h>
 
 #include "access/xlog.h"
-#include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
 
 #include "base/datadir/control_file.h"
 #include "base/datadir/damage.h"
+#include "base/datadir/durable_internal.h"
 #include "base/datadir/file.h"
-#include "base/datadir/floor.h"
+#include "base/datadir/floor_file.h"
 #include "base/datadir/former_identity.h"
-#include "base/datadir/identity_internal.h"
 #include "base/datadir/datadir.h"
 #include "base/datadir/secret_files.h"
 
@@ -41,146 +40,12 @@
 #define PENDING_PATH	QDB_DIR "/joining"
 #define REMOVED_PATH	QDB_DIR "/removed"
 #define LEFT_PATH		QDB_DIR "/left"
-#define UNREADABLE		(-2)
 #define IDENTITY_FORMAT	2		/* another one is refused */
 #define WITNESS_FORMAT	3		/* of a witness: who does not know them must
 								 * not start one */
 #define ROUTER_FORMAT	4		/* of a router member, likewise */
 #define LABEL_SIZE		1024	/* of backup_label that is looked at */
 #define OUR_LABEL		"BACKUP METHOD: quantadb"
-#define CRC_LINE		13		/* "crc=", eight digits, newline */
-
-/*
- * Reads a small file whose last line is "crc=%08x" over all before it; a name
- * may contain "crc=" too, so only the end of the file is looked at.  Returns its
- * length without that line, 0 if there is no such file, -1 if damaged, and
- * UNREADABLE with errno.
- */
-int
-qdb_try_read_checked(const char *path, char *buf, size_t size)
-{
-	ssize_t		n = qdb_read_file(path, buf, size - 1);
-	char	   *last;
-	char		line[CRC_LINE + 1];
-
-	if (n < 0)
-		return errno == ENOENT ? 0 : UNREADABLE;
-	if (n <= CRC_LINE)
-		return -1;
-	buf[n] = '\0';
-	last = buf + n - CRC_LINE;
-	snprintf(line, sizeof(line), "crc=%08x\n", (unsigned int) qdb_crc32c(0, buf, last - buf));
-	if (strcmp(last, line) != 0)
-		return -1;
-	*last = '\0';
-	return last - buf;
-}
-
-/* FATAL if the file cannot be read, because its contents are then unknown. */
-int
-qdb_read_checked(const char *path, char *buf, size_t size)
-{
-	int			n = qdb_try_read_checked(path, buf, size);
-
-	if (n == UNREADABLE)
-		ereport(FATAL,
-				(errcode_for_file_access(),
-				 errmsg("[cluster] could not read file \"%s\": %m", path)));
-	return n;
-}
-
-bool
-qdb_write_checked(const char *path, const char *text)
-{
-	char		buf[MAX_FILE];
-	int			n;
-
-	n = snprintf(buf, sizeof(buf), "%scrc=%08x\n", text,
-				 (unsigned int) qdb_crc32c(0, text, strlen(text)));
-	if (n < 0 || n >= sizeof(buf))
-		return false;
-	return qdb_write_file(path, buf, n);
-}
-
-static bool
-sync_directory(const char *path)
-{
-	int			fd = open(path, O_RDONLY);
-	bool		ok;
-
-	if (fd < 0)
-		return false;
-	ok = fsync(fd) == 0;
-	close(fd);
-	return ok;
-}
-
-/* The file's directory may be new, too.  The path is relative to the data directory. */
-static bool
-sync_directories_above(const char *path)
-{
-	char		directory[MAXPGPATH];
-	char	   *slash;
-
-	strlcpy(directory, path, sizeof(directory));
-	while ((slash = strrchr(directory, '/')) != NULL)
-	{
-		*slash = '\0';
-		if (!sync_directory(directory))
-			return false;
-	}
-	return sync_directory(".");
-}
-
-bool
-qdb_write_and_close(int fd, const void *data, size_t len)
-{
-	bool		ok;
-
-	errno = 0;
-	ok = write(fd, data, len) == (ssize_t) len;
-	if (!ok && errno == 0)
-		errno = ENOSPC;
-	ok = ok && fsync(fd) == 0;
-	if (close(fd) != 0)
-		ok = false;
-	return ok;
-}
-
-static int
-open_temp(const char *path, char *temp)
-{
-	snprintf(temp, MAXPGPATH, "%s.tmp", path);
-	if (mkdir(QDB_DIR, pg_dir_create_mode) != 0 && errno != EEXIST)
-		return -1;
-	return open(temp, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY, pg_file_create_mode);
-}
-
-/* Durably makes an open temporary file the file; false: logged. */
-static bool
-finish_file(const char *path, const char *temp, int fd, const void *data, size_t len)
-{
-	if (fd >= 0 && qdb_write_and_close(fd, data, len) && rename(temp, path) == 0 && sync_directories_above(path))
-		return true;
-	ereport(LOG,
-			(errcode_for_file_access(),
-			 errmsg("[cluster] could not write file \"%s\": %m", path)));
-	return false;
-}
-
-static bool
-write_once(const char *path, const void *data, size_t len)
-{
-	char		temp[MAXPGPATH];
-
-	return finish_file(path, temp, open_temp(path, temp), data, len);
-}
-
-bool
-qdb_write_file(const char *path, const void *data, size_t len)
-{
-	return write_once(path, data, len) || (qdb_use_spare() && write_once(path, data, len));
-}
 
 /* Which file is it?  *born is 0 where the file system does not say. */
 static bool
@@ -291,7 +156,7 @@ set_aside(const char *what, const char *reason, const char *hint)
 	char		path[MAXPGPATH];
 
 	qdb_aside_path(path, qdb_newest_aside() + 1, NULL);
-	if (rename(QDB_DIR, path) != 0 || !sync_directory("."))
+	if (rename(QDB_DIR, path) != 0 || !qdb_sync_directory("."))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not rename the directory of an obsolete cluster identity: %m"),
@@ -342,7 +207,8 @@ has_left(void)
 
 	if (!qdb_name_exists(LEFT_PATH) || qdb_read_checked(LEFT_PATH, buf, sizeof(buf)) <= 0)
 		return false;
-	if (strstr(buf, "as=primary") != NULL && ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory(".")))
+	if (strstr(buf, "as=primary") != NULL &&
+		((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !qdb_sync_directory(".")))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not remove file \"%s\": %m", STANDBY_SIGNAL_FILE)));
@@ -363,7 +229,7 @@ is_restored(void)
 		return false;
 	if (qdb_name_exists(QDB_DIR))
 	{
-		if ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !sync_directory("."))
+		if ((unlink(STANDBY_SIGNAL_FILE) != 0 && errno != ENOENT) || !qdb_sync_directory("."))
 			ereport(FATAL,
 					(errcode_for_file_access(),
 					 errmsg("[cluster] could not remove file \"%s\": %m", STANDBY_SIGNAL_FILE)));
@@ -391,7 +257,7 @@ qdb_pending_load(QdbIdentity *identity)
 bool
 qdb_pending_remove(void)
 {
-	return (unlink(PENDING_PATH) == 0 || errno == ENOENT) && sync_directory(QDB_DIR);
+	return (unlink(PENDING_PATH) == 0 || errno == ENOENT) && qdb_sync_directory(QDB_DIR);
 }
 
 bool
@@ -471,7 +337,7 @@ take_pending(void)
 	if (!qdb_name_exists(QDB_CLONE_DONE) || !qdb_pending_load(&identity) ||
 		identity.system_identifier != read_system_identifier())
 		return false;
-	if (rename(PENDING_PATH, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
+	if (rename(PENDING_PATH, IDENTITY_PATH) != 0 || !qdb_sync_directory(QDB_DIR))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not rename \"%s\" to \"%s\": %m", PENDING_PATH, IDENTITY_PATH)));
@@ -492,7 +358,7 @@ restore_identity(void)
 	if (qdb_read_checked(QDB_IDENTITY_COPY, buf, sizeof(buf)) <= 0 || !parse_identity(buf, &identity, &file))
 		return;
 	qdb_damage_found(QDB_DAMAGE_FILE, IDENTITY_PATH);
-	if (rename(QDB_IDENTITY_COPY, IDENTITY_PATH) != 0 || !sync_directory(QDB_DIR))
+	if (rename(QDB_IDENTITY_COPY, IDENTITY_PATH) != 0 || !qdb_sync_directory(QDB_DIR))
 		ereport(FATAL,
 				(errcode_for_file_access(),
 				 errmsg("[cluster] could not rename \"%s\" to \"%s\": %m", QDB_IDENTITY_COPY, IDENTITY_PATH)));
@@ -545,7 +411,7 @@ qdb_identity_load(QdbIdentity *identity)
 	if (strange == NULL)
 		return true;
 	if (!identity->witness && identity->system_identifier == read_system_identifier())
-		qdb_mark_copy();
+		qdb_mark_copy(qdb_has_foreign_label());
 	set_aside(a_copy, strange,
 			  "To make this server a member, call quantadb_join(). If all members were copied, first call quantadb_recover() on the copy that has the most WAL.");
 	return false;
@@ -556,7 +422,7 @@ store_identity(const char *path, const QdbIdentity *id)
 {
 	char		text[MAX_FILE];
 	char		temp[MAXPGPATH];
-	int			fd = open_temp(path, temp);
+	int			fd = qdb_open_temp(path, temp);
 	IdentityFile file = {0};
 	int			n = 0;
 
@@ -579,7 +445,7 @@ store_identity(const char *path, const QdbIdentity *id)
 		return false;
 	}
 	n += snprintf(text + n, sizeof(text) - n, "crc=%08x\n", (unsigned int) qdb_crc32c(0, text, n));
-	return finish_file(path, temp, fd, text, n);
+	return qdb_finish_file(path, temp, fd, text, n);
 }
 
 bool
@@ -591,7 +457,9 @@ qdb_pending_store(const QdbIdentity *id)
 void
 qdb_identity_store(const QdbIdentity *id)
 {
-	qdb_begin_floor();
+	/* Releases that keep no floor keep no copy of the identity either. */
+	if (qdb_file_presence(QDB_IDENTITY_COPY) == QDB_ABSENT)
+		qdb_begin_floor();
 
 	/* The copy must never name an earlier boot or cluster.  Storing syncs the directory. */
 	if (unlink(QDB_IDENTITY_COPY) != 0 && errno != ENOENT && errno != ENOTDIR)

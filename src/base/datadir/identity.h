@@ -12,9 +12,9 @@
 
 #include "postgres.h"
 
+#include "base/datadir/durable_file.h"
 #include "core/state/state.h"
 
-#define QDB_DIR					"quantadb"	/* below $PGDATA */
 #define QDB_IDENTITY_COPY		QDB_DIR "/identity.copy"
 #define QDB_DIFFERS_FILE		QDB_DIR "/differs"	/* compare/mark.c */
 
@@ -96,12 +96,6 @@ extern void qdb_identity_scrub(const QdbIdentity *identity);
 
 /* Only for a node that moves to another cluster, in which it has no vote yet. */
 extern bool qdb_promise_reset(void);	/* logs failures */
-
-/*
- * Atomically and durably replaces a small file below $PGDATA/quantadb.  Logs a
- * failure and returns false.
- */
-extern bool qdb_write_file(const char *path, const void *data, size_t len);
 
 /*
  * The number of rewinds started toward an epoch.  It survives the crash

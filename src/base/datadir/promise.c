@@ -10,8 +10,8 @@
 #include <fcntl.h>
 
 #include "base/datadir/damage.h"
+#include "base/datadir/durable_internal.h"
 #include "base/datadir/file.h"
-#include "base/datadir/identity_internal.h"
 #include "base/datadir/secret_files.h"
 
 #define REWINDS_PATH	QDB_DIR "/rewinds"

@@ -12,7 +12,7 @@
 #ifndef QDB_BASE_DATADIR_SECRET_FILES_H
 #define QDB_BASE_DATADIR_SECRET_FILES_H
 
-#include "base/datadir/identity.h"
+#include "base/datadir/durable_file.h"
 
 #define QDB_PUBLIC_KEYS_NAME	"keys"
 #define QDB_PRIVATE_KEYS_NAME	"pgsql_tmp_keys"

@@ -11,7 +11,7 @@
 #ifndef QDB_BASE_DATADIR_UNMOUNTED_H
 #define QDB_BASE_DATADIR_UNMOUNTED_H
 
-#include "base/datadir/identity.h"
+#include "base/datadir/durable_file.h"
 
 #include "access/xlogdefs.h"
 
