@@ -110,13 +110,6 @@ qdb_resolved_parameters(const ParseState *pstate, const Oid **types)
 	((function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_TEXT || (function) == F_PG_LOGICAL_EMIT_MESSAGE_BOOL_TEXT_BYTEA)
 #endif
 
-/* WAIT FOR LSN. */
-#if PG_VERSION_NUM >= 190000
-#define qdb_is_wait(parsetree)	IsA(parsetree, WaitStmt)
-#else
-#define qdb_is_wait(parsetree)	false
-#endif
-
 /* PostgreSQL 15 declares the callbacks of tree walks with empty parentheses, which mean no parameters in C23. */
 #if PG_VERSION_NUM < 160000
 #define QDB_AS_WALKER(walker)	((bool (*) ()) (pg_funcptr_t) (walker))

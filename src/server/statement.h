@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * statement.h
- *		Version compatibility for running a statement without SPI.
+ *		Version compatibility for statements, and for running one without SPI.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,6 +12,13 @@
 
 #include "executor/executor.h"
 #include "nodes/parsenodes.h"
+
+/* Rows for commands that exist only since 19. */
+#if PG_VERSION_NUM >= 190000
+#define QDB_SINCE_19(...)		__VA_ARGS__
+#else
+#define QDB_SINCE_19(...)
+#endif
 
 #if PG_VERSION_NUM >= 180000
 #define qdb_run_executor(query)	ExecutorRun(query, ForwardScanDirection, 0)

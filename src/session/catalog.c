@@ -39,6 +39,7 @@
 
 #include "session/hooks.h"
 #include "base/router_pool.h"
+#include "base/statement/traits.h"
 #include "base/status.h"
 #include "server/client.h"
 #include "server/handlers.h"
@@ -291,22 +292,7 @@ is_reading(void)
 		return false;
 	if (ActivePortal == NULL)
 		return ActiveSnapshotSet();
-	switch (ActivePortal->commandTag)
-	{
-		case CMDTAG_CALL:
-		case CMDTAG_COPY:
-		case CMDTAG_DECLARE_CURSOR:
-		case CMDTAG_DO:
-		case CMDTAG_EXECUTE:
-		case CMDTAG_EXPLAIN:
-		case CMDTAG_FETCH:
-		case CMDTAG_LOCK_TABLE:
-		case CMDTAG_PREPARE:
-		case CMDTAG_SELECT:
-			return true;
-		default:
-			return false;
-	}
+	return (qdb_command_traits[ActivePortal->commandTag] & QDB_NO_REPLICA_READS) == 0;
 }
 
 /* The snapshot for analysis and planning is only on the stack, so it can be replaced. */

@@ -5,8 +5,8 @@
  *
  * The rule is qdb_check_commit: no transaction with an xid commits or prepares
  * while this node may not write.  The other checks refuse earlier and say
- * more: queries by what their plan does, utility commands by a list of those
- * that change nothing.  Even a commit that slips in between check and record
+ * more: queries by what their plan does, utility commands by their traits
+ * (base/statement).  Even a commit that slips in between check and record
  * is not acknowledged, because it cannot reach a quorum (I5).
  *
  * On a standby PostgreSQL itself refuses; here it only gets the hint that
@@ -30,7 +30,6 @@
 #include "base/bootstrap.h"
 #include "base/datadir/marked.h"
 #include "base/status.h"
-#include "server/executor.h"
 #include "server/handlers.h"
 #include "server/wait_event.h"
 
@@ -272,52 +271,6 @@ qdb_check_query(QdbGate gate, const PlannedStmt *plan)
 		qdb_refuse_write();
 }
 
-/*
- * Utility commands that write nothing, or whose queries come through
- * qdb_check_query themselves.
- */
-static bool
-is_harmless(Node *parsetree)
-{
-	switch (nodeTag(parsetree))
-	{
-		case T_TransactionStmt:
-			switch (((TransactionStmt *) parsetree)->kind)
-			{
-				case TRANS_STMT_PREPARE:
-				case TRANS_STMT_COMMIT_PREPARED:
-				case TRANS_STMT_ROLLBACK_PREPARED:
-					return false;
-				default:
-					return true;
-			}
-		case T_CopyStmt:
-			return !((CopyStmt *) parsetree)->is_from;
-		case T_AlterSystemStmt:
-		case T_CallStmt:
-		case T_CheckPointStmt:
-		case T_ClosePortalStmt:
-		case T_ConstraintsSetStmt:
-		case T_DeallocateStmt:
-		case T_DeclareCursorStmt:
-		case T_DiscardStmt:
-		case T_DoStmt:
-		case T_ExecuteStmt:
-		case T_ExplainStmt:
-		case T_FetchStmt:
-		case T_ListenStmt:
-		case T_LoadStmt:
-		case T_LockStmt:
-		case T_PrepareStmt:
-		case T_UnlistenStmt:
-		case T_VariableSetStmt:
-		case T_VariableShowStmt:
-			return true;
-		default:
-			return qdb_is_wait(parsetree);
-	}
-}
-
 /* A login trigger, which runs in no statement of the client, may still write. */
 static bool
 route_forbids_writes(void)
@@ -361,29 +314,29 @@ check_alter_system(AlterSystemStmt *stmt)
 }
 
 void
-qdb_check_utility(QdbGate gate, Node *parsetree)
+qdb_check_utility(QdbGate gate, Node *parsetree, bool writes)
 {
 	/*
 	 * A read-only transaction still allows VACUUM, REINDEX and COMMIT
 	 * PREPARED.
 	 */
-	if (route_forbids_writes() && !is_harmless(parsetree))
+	if (writes && route_forbids_writes())
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot write: this session was opened with quantadb.route=replica"),
 				 errhint("Connect without quantadb.route=replica.")));
-	if (qdb_is_bootstrapping() && !is_harmless(parsetree))
+	if (writes && qdb_is_bootstrapping())
 		qdb_refuse_bootstrapping(ERROR);
 	if (gate == QDB_GATE_INERT)
 		return;
 	if (IsA(parsetree, AlterSystemStmt))
 		check_alter_system((AlterSystemStmt *) parsetree);
-	if (!is_harmless(parsetree))
+	if (writes)
 		qdb_refuse_if_marked(true);
-	if (gate == QDB_GATE_CLOSED && (!is_harmless(parsetree) || IsA(parsetree, CopyStmt)))
+	if (gate == QDB_GATE_CLOSED && (writes || IsA(parsetree, CopyStmt)))
 		qdb_refuse_closed();
 
 	/* The fence may be overdue, and COMMIT PREPARED does not pass qdb_check_commit. */
-	if ((gate == QDB_GATE_FENCED || gate == QDB_GATE_OPEN) && !is_harmless(parsetree) && !may_write_again())
+	if (writes && (gate == QDB_GATE_FENCED || gate == QDB_GATE_OPEN) && !may_write_again())
 		qdb_refuse_write();
 }

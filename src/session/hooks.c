@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * hooks.c
- *		Where backends meet the cluster: transactions, queries and utility commands.
+ *		Install the hooks of all backends, and give each read a snapshot that it may use.
  *
  * On a server that is no member the hooks only refuse writes while it joins, and in
  * sessions that have asked for a replica, and reads whose consistency is unknown.
- * The rule of indexes.c applies to any standby.
+ * The rule of indexes.c applies to any standby.  The hooks for queries are here, and the others in
+ * transaction.c and utility.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,22 +15,18 @@
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "commands/tablecmds.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/snapmgr.h"
 
 #include "session/api.h"
 #include "session/hooks.h"
-#include "base/bootstrap.h"
 #include "base/datadir/datadir.h"
 #include "base/feature.h"
-#include "base/nontransactional.h"
 #include "base/router_pool.h"
 #include "base/status.h"
 #include "server/executor.h"
@@ -40,10 +37,6 @@ static const QdbSessionCallbacks *callbacks = NULL; /* unless a feature has them
 
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ExecutorRun_hook_type prev_executor_run = NULL;
-static ProcessUtility_hook_type prev_process_utility = NULL;
-
-/* Of the transaction that commits now, if it writes; else 0. */
-static int64 commit_began_us = 0;
 
 /* How many queries are starting or running inside of each other, and whether one of them is strict. */
 static int	depth = 0;
@@ -55,107 +48,6 @@ typedef struct Nesting
 	bool		was_strict;
 	bool		pushed;
 } Nesting;
-
-static void
-end_transaction(bool committed)
-{
-	qdb_withdraw_commit(committed);
-	qdb_settle_read_only(committed);
-	qdb_forget_snapshot(qdb_enclosing_command == QDB_IN_CODE_COMMAND && qdb_message_has_waited());
-	commit_began_us = 0;
-	qdb_end_reads();
-	if (qdb_watches_catalog)
-		qdb_expect_statement();
-	qdb_forget_sequences();
-}
-
-static void
-on_transaction(XactEvent event, void *arg)
-{
-	switch (event)
-	{
-		case XACT_EVENT_PRE_COMMIT:
-		case XACT_EVENT_PRE_PREPARE:
-			qdb_note_login_commit();
-			qdb_check_commit_while_bootstrapping();
-			if (qdb_shared != NULL && !qdb_shared->member)
-				qdb_check_commit_while_joining();
-			if (qdb_shared == NULL || !qdb_shared->member)
-				return;
-			commit_began_us = TransactionIdIsValid(GetTopTransactionIdIfAny()) ? qdb_now_us() : 0;
-			CHECK_FOR_INTERRUPTS();
-			qdb_check_commit();
-			qdb_check_collations_of_apply();
-			if (callbacks != NULL)
-				callbacks->before_commit();
-			break;
-		case XACT_EVENT_COMMIT:
-			qdb_release_signals();
-			if (commit_began_us != 0)
-				qdb_observe(&qdb_shared->counters.commits, qdb_now_us() - commit_began_us);
-			end_transaction(true);
-			if (callbacks != NULL)
-				callbacks->after_commit();
-			break;
-		case XACT_EVENT_PREPARE:
-		case XACT_EVENT_ABORT:
-			if (callbacks != NULL)
-				callbacks->after_prepare_or_abort();
-			qdb_release_signals();
-			end_transaction(event == XACT_EVENT_PREPARE);
-			if (event == XACT_EVENT_ABORT)
-				qdb_flush_abort();
-			break;
-		default:
-			break;				/* parallel workers wait for no quorum */
-	}
-}
-
-/*
- * PostgreSQL would empty and drop temporary tables after the last callback (postgres.md 148).  It can wait for a lock
- * there, which must neither ignore a cancel request nor follow the announcement of the commit.  Without the flag, it
- * finds no more work.
- */
-static void
-run_on_commit_actions(void)
-{
-	/* Citus may just have committed on a worker. */
-	if (callbacks != NULL)
-		qdb_hold_signals();
-	PreCommit_on_commit_actions();
-	MyXactFlags &= ~XACT_FLAGS_ACCESSEDTEMPNAMESPACE;
-}
-
-/*
- * Runs after the callbacks of all other libraries.  Citus prepares on its workers in its callback, which
- * must remain cancelable, and only there assigns the xid of its decision.
- */
-static void
-before_commit_record(XactEvent event, void *arg)
-{
-	if (callbacks != NULL)
-		callbacks->after_callbacks(event);
-	if ((event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE) || qdb_shared == NULL || !qdb_shared->member)
-		return;
-	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0)
-		qdb_log_exclusive_locks();
-	if (commit_began_us == 0 && TransactionIdIsValid(GetTopTransactionIdIfAny()))
-	{
-		commit_began_us = qdb_now_us();
-		qdb_check_commit();
-	}
-	if (event == XACT_EVENT_PRE_COMMIT)
-		run_on_commit_actions();
-	/* Later steps can still assign an xid (NOTIFY), so always hold. */
-	qdb_hold_signals();
-	if (event == XACT_EVENT_PRE_COMMIT)
-		qdb_wait_for_sequences();
-	if (event == XACT_EVENT_PRE_COMMIT && commit_began_us != 0)
-		qdb_announce_commit();
-	/* Replicas shall say at once what they have applied. */
-	if (synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY)
-		pg_atomic_write_u64(&qdb_shared->replay.wanted_us, (uint64) qdb_now_us());
-}
 
 static void
 refuse_old_snapshot(void)
@@ -467,23 +359,6 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 		qdb_finish_query();
 }
 
-/* Both wait for a quorum inside of the command, which is a transaction of its own. */
-static bool
-ends_prepared(Node *parsetree)
-{
-	return IsA(parsetree, TransactionStmt) &&
-		(((TransactionStmt *) parsetree)->kind == TRANS_STMT_COMMIT_PREPARED ||
-		 ((TransactionStmt *) parsetree)->kind == TRANS_STMT_ROLLBACK_PREPARED);
-}
-
-static bool
-begins_transaction(Node *parsetree)
-{
-	return IsA(parsetree, TransactionStmt) &&
-		(((TransactionStmt *) parsetree)->kind == TRANS_STMT_BEGIN ||
-		 ((TransactionStmt *) parsetree)->kind == TRANS_STMT_START);
-}
-
 /* Like give_snapshot_back, for a command of the client that has read nothing yet. */
 static TransactionId
 give_portal_snapshot_back(void)
@@ -503,44 +378,12 @@ has_own_portal_snapshot(ProcessUtilityContext context)
 		ActivePortal->portalSnapshot != NULL && ActivePortal->portalSnapshot == GetActiveSnapshot();
 }
 
-static QdbEnclosingCommand
-classify_command(const Node *parsetree)
-{
-	switch (nodeTag(parsetree))
-	{
-		case T_CallStmt:
-		case T_DoStmt:
-			return QDB_IN_CODE_COMMAND;
-		case T_CopyStmt:
-		case T_DeclareCursorStmt:
-		case T_ExecuteStmt:
-		case T_ExplainStmt:
-		case T_PrepareStmt:
-			return QDB_IN_QUERY_COMMAND;
-		default:
-			return QDB_IN_NO_COMMAND;
-	}
-}
-
-/* PostgreSQL checks membership in the role only once, so a later query would not notice a REVOKE. */
-static bool
-assumes_role(const Node *parsetree)
-{
-	const VariableSetStmt *set = (const VariableSetStmt *) parsetree;
-
-	return IsA(parsetree, VariableSetStmt) && set->kind == VAR_SET_VALUE &&
-		(pg_strcasecmp(set->name, "role") == 0 || pg_strcasecmp(set->name, "session_authorization") == 0) &&
-		strcmp(ExtractSetVariableArgs(unconstify(VariableSetStmt *, set)), "none") != 0;
-}
-
 /* A command that runs queries passes its snapshot on to them, so it waits while that can still be replaced. */
-static void
-wait_before_command(const Node *parsetree, ProcessUtilityContext context)
+void
+qdb_wait_before_command(ProcessUtilityContext context)
 {
 	bool		holds;
 
-	if (classify_command(parsetree) == QDB_IN_NO_COMMAND && !IsA(parsetree, LockStmt) && !assumes_role(parsetree))
-		return;
 	if (!qdb_catalog_must_wait() && !(context == PROCESS_UTILITY_TOPLEVEL && qdb_wants_new_snapshot()))
 		return;
 	if (!has_own_portal_snapshot(context))
@@ -563,8 +406,8 @@ wait_before_command(const Node *parsetree, ProcessUtilityContext context)
  * COPY of a table reads without ExecutorStart, so its read rules are kept here.  True:
  * a new snapshot was pushed, which the caller pops.
  */
-static bool
-begin_copy(QdbGate gate, ProcessUtilityContext context)
+bool
+qdb_begin_copy(QdbGate gate, ProcessUtilityContext context)
 {
 	QdbGate		origin = gate_of_snapshot(gate);
 	bool		strict = is_strict_on_standby(origin);
@@ -618,112 +461,13 @@ qdb_begin_direct_call(QdbGate gate)
 	finish_read(gate, strict, quorum);
 }
 
-/* COPY TO uses no index, so that a table with other collations can still be dumped. */
-static void
-check_table_copy(QdbGate gate, const CopyStmt *copy)
-{
-	if (copy->is_from)
-		qdb_check_collations_of_copy(copy);
-	else
-		qdb_refuse_doubtful_read(gate, NULL);
-}
-
-static bool
-imports_snapshot(const Node *parsetree)
-{
-	const VariableSetStmt *set = (const VariableSetStmt *) parsetree;
-
-	return IsA(parsetree, VariableSetStmt) && set->kind == VAR_SET_MULTI &&
-		strcmp(set->name, "TRANSACTION SNAPSHOT") == 0;
-}
-
-static void
-process_utility(PlannedStmt *pstmt, const char *queryString, bool readOnlyTree,
-				ProcessUtilityContext context, ParamListInfo params,
-				QueryEnvironment *queryEnv, DestReceiver *dest, QueryCompletion *qc)
-{
-	Node	   *parsetree = pstmt->utilityStmt;
-	QdbGate		gate = qdb_check_gate();
-	bool		renewed = false;
-	bool		imports = imports_snapshot(parsetree);
-	bool		copies = gate != QDB_GATE_INERT && qdb_copies_sequences(parsetree);
-	MemoryContext old_context = CurrentMemoryContext;
-	QdbEnclosingCommand outer_command = qdb_enclosing_command;
-
-	if (IsA(parsetree, CopyStmt))
-		gate = qdb_wait_for_promotion(gate);
-	qdb_check_utility(gate, parsetree);
-	if (qdb_forced_read_only && gate == QDB_GATE_FENCED && begins_transaction(parsetree))
-		qdb_wait_out_recent_fence();
-	qdb_lift_read_only();
-	qdb_enforce_route();
-	qdb_note_access_choice(parsetree);
-	qdb_note_begin(parsetree);
-	if (qdb_watches_catalog)
-		wait_before_command(parsetree, context);
-	if (gate == QDB_GATE_INERT && IsA(parsetree, CopyStmt))
-		qdb_check_read_outside(NULL);
-	else if (IsA(parsetree, CopyStmt) && ((CopyStmt *) parsetree)->query != NULL)
-		qdb_check_lag(gate, NULL);
-	else if (IsA(parsetree, CopyStmt))
-		renewed = begin_copy(gate, context);
-	if (gate != QDB_GATE_INERT && IsA(parsetree, CopyStmt) && ((CopyStmt *) parsetree)->query == NULL)
-		check_table_copy(gate, (CopyStmt *) parsetree);
-
-	/* An expression can read without the executor. */
-	if (classify_command(parsetree) == QDB_IN_CODE_COMMAND)
-		qdb_use_snapshot();
-	qdb_enclosing_command = Max(outer_command, classify_command(parsetree));
-	PG_TRY();
-	{
-		/*
-		 * The end of the transaction releases: what is remembered until then
-		 * does not make an error of what has been done.
-		 */
-		if (gate != QDB_GATE_INERT && ends_prepared(parsetree))
-		{
-			CHECK_FOR_INTERRUPTS();
-			qdb_hold_signals();
-			if (context == PROCESS_UTILITY_TOPLEVEL && !IsTransactionBlock())
-				qdb_announce_commit();
-		}
-		prev_process_utility(pstmt, queryString, readOnlyTree, context, params, queryEnv, dest, qc);
-	}
-	PG_CATCH();
-	{
-		qdb_enclosing_command = outer_command;
-		qdb_explain_refusal(gate, old_context);
-		qdb_explain_missing_value(ActiveSnapshotSet() ? GetActiveSnapshot() : InvalidSnapshot, old_context);
-		PG_RE_THROW();
-	}
-	PG_END_TRY();
-	qdb_enclosing_command = outer_command;
-	if (renewed)
-		PopActiveSnapshot();
-	if (copies)
-		qdb_reset_copied_sequences(parsetree);
-	if (imports)
-		qdb_note_imported_snapshot();
-
-	/*
-	 * A plan that was made after the promotion cannot be checked against a
-	 * snapshot from before it.
-	 */
-	if (imports && GetTransactionSnapshot()->takenDuringRecovery && !TransactionStartedDuringRecovery())
-		ResetPlanCache();
-	if (gate == QDB_GATE_STANDBY && IsolationUsesXactSnapshot())
-		qdb_note_replay();
-	if (qdb_watches_catalog && context == PROCESS_UTILITY_TOPLEVEL)
-		qdb_finish_command();
-}
-
 void
 qdb_install_hooks(void)
 {
 	qdb_ask_features(callbacks, session_callbacks);
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
-	qdb_wrap_utility(QDB_LAYER_SESSION, process_utility, &prev_process_utility);
+	qdb_watch_commands();
 	qdb_watch_logins();
 	qdb_install_locales();
 	qdb_watch_objects();
@@ -731,6 +475,5 @@ qdb_install_hooks(void)
 	qdb_watch_rollbacks();
 	qdb_watch_first_snapshot();
 	qdb_watch_indexes();
-	qdb_add_transaction_callback(QDB_LAYER_SESSION, on_transaction);
-	qdb_register_last_callback(before_commit_record);
+	qdb_watch_transactions(callbacks);
 }

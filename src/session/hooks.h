@@ -8,6 +8,7 @@
 #include "executor/execdesc.h"
 #include "nodes/parsenodes.h"
 #include "nodes/plannodes.h"
+#include "tcop/utility.h"
 #include "utils/snapshot.h"
 
 /* A read that has waited for this long tries to move to another server. */
@@ -70,7 +71,7 @@ extern void qdb_wait_out_recent_fence(void);
 extern void qdb_refuse_if_marked(bool writes);
 extern void qdb_wait_for_election(void);
 extern void qdb_check_query(QdbGate gate, const PlannedStmt *plan);
-extern void qdb_check_utility(QdbGate gate, Node *parsetree);
+extern void qdb_check_utility(QdbGate gate, Node *parsetree, bool writes);
 extern void qdb_enforce_route(void);
 extern void qdb_explain_refusal(QdbGate gate, MemoryContext context);
 pg_noreturn extern void qdb_refuse_write(void);
@@ -171,7 +172,9 @@ extern void qdb_finish_strict_read(XLogRecPtr known);
 /* hooks.c: on a replica, does a query that begins now need an answer from the primary? */
 extern bool qdb_read_must_ask(void);
 
-/* hooks.c: called before a FunctionCall message reads data. */
+/* hooks.c: called before a command or a FunctionCall message reads data. */
+extern void qdb_wait_before_command(ProcessUtilityContext context);
+extern bool qdb_begin_copy(QdbGate gate, ProcessUtilityContext context);
 extern void qdb_begin_direct_call(QdbGate gate);
 
 /* hooks.c: calls to features that must come between two steps of a hook, so that a layer would not do. */
@@ -190,5 +193,11 @@ typedef struct QdbSessionCallbacks
 	/* Follows the callbacks of all libraries, while a cancel still works. */
 	void		(*after_callbacks) (XactEvent event);
 } QdbSessionCallbacks;
+
+/* transaction.c: the argument is NULL unless a feature has callbacks. */
+extern void qdb_watch_transactions(const QdbSessionCallbacks *of_feature);
+
+/* utility.c */
+extern void qdb_watch_commands(void);
 
 #endif							/* QDB_HOOKS_H */

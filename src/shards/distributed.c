@@ -18,6 +18,7 @@
 #include "access/xact.h"
 #include "tcop/tcopprot.h"
 
+#include "base/statement/traits.h"
 #include "shards/citus.h"
 #include "shards/backend.h"
 #include "server/executor.h"
@@ -96,48 +97,15 @@ after_executor_start(const PlannedStmt *plan)
 		qdb_check_caller("list prepared transactions");
 }
 
-/* These change nothing on a worker.  The statements that they execute are checked separately. */
-static bool
-is_local_command(const Node *node)
-{
-	switch (nodeTag(node))
-	{
-		case T_CopyStmt:
-			return !((const CopyStmt *) node)->is_from;
-		case T_CheckPointStmt:
-		case T_ClosePortalStmt:
-		case T_ConstraintsSetStmt:
-		case T_DeallocateStmt:
-		case T_DeclareCursorStmt:
-		case T_DiscardStmt:
-		case T_DoStmt:
-		case T_ExecuteStmt:
-		case T_ExplainStmt:
-		case T_FetchStmt:
-		case T_ListenStmt:
-		case T_LoadStmt:
-		case T_LockStmt:
-		case T_NotifyStmt:
-		case T_PrepareStmt:
-		case T_TransactionStmt:
-		case T_UnlistenStmt:
-		case T_VariableSetStmt:
-		case T_VariableShowStmt:
-			return true;
-		default:
-			return qdb_is_wait(node);
-	}
-}
-
 static void
 before_utility(const Node *node)
 {
-	if (IsA(node, VariableSetStmt) && ((const VariableSetStmt *) node)->kind == VAR_SET_MULTI &&
-		strcmp(((const VariableSetStmt *) node)->name, "TRANSACTION SNAPSHOT") == 0)
+	if (qdb_imports_snapshot(node))
 		qdb_note_snapshot_import(true);
 	if (IsA(node, CreatePublicationStmt))
 		qdb_note_publication();
-	if (!is_local_command(node) && !qdb_is_citus_session() && (has_citus = qdb_database_has_citus()))
+	if ((qdb_statement_traits(node) & QDB_NO_SHARD_WRITES) == 0 && !qdb_is_citus_session() &&
+		(has_citus = qdb_database_has_citus()))
 		before_write();
 }
 

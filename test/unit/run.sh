@@ -45,6 +45,7 @@ build_test() {
 		build body "$out/body.o" -- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
 		;;
 	callers) build callers -DQDB_RULE_SWITCHES src/core/link/callers.c ;;
+	commands) build commands -isystem "$("$pg_config" --includedir-server)" src/base/statement/commands.c ;;
 	founding) build founding -DQDB_RULE_SWITCHES src/core/bootstrap/founding.c ;;
 	operator_faults) build operator_faults -DQDB_RULE_SWITCHES src/core/operator/{next_step,safeguards}.c ;;
 	overlap) build overlap -DQDB_RULE_SWITCHES src/core/state/overlap.c ;;

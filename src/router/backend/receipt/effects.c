@@ -14,25 +14,25 @@
 #include "router/backend/receipt/receipt.h"
 
 #include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_foreign_table.h"
 #include "catalog/pg_inherits.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "commands/defrem.h"
+#include "commands/proclang.h"
 #include "fmgr.h"
 #include "foreign/foreign.h"
 #include "miscadmin.h"
-#include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
+#include "base/statement/functions.h"
+#include "base/statement/traits.h"
 #include "core/router/libraries.h"
 #include "server/executor.h"
 #include "server/hooks.h"
@@ -98,21 +98,6 @@ is_safe_library(const char *path)
 	return qdb_library_is_listed(path, qdb_router_safe_libraries) || qdb_library_is_listed(path, "quantadb");
 }
 
-static bool
-is_untrusted_language(QdbCacheId cache, Datum key)
-{
-	HeapTuple	tuple = SearchSysCache1(cache, key);
-	Form_pg_language language;
-	bool		untrusted;
-
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	language = (Form_pg_language) GETSTRUCT(tuple);
-	untrusted = language->lanispl && !language->lanpltrusted;
-	ReleaseSysCache(tuple);
-	return untrusted;
-}
-
 /*
  * A volatile function in C or an untrusted language can do anything.  The actions of other functions
  * are visible to our hooks.
@@ -120,23 +105,16 @@ is_untrusted_language(QdbCacheId cache, Datum key)
 static bool
 is_opaque_function(Oid function, bool triggers_only)
 {
-	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
-	Form_pg_proc proc;
-	bool		opaque;
-	bool		null;
+	QdbFunction class;
 
-	if (!HeapTupleIsValid(tuple))
+	if (function < FirstNormalObjectId)
 		return false;
-	proc = (Form_pg_proc) GETSTRUCT(tuple);
-	if (proc->provolatile != PROVOLATILE_VOLATILE ||
-		(triggers_only && proc->prorettype != TRIGGEROID && proc->prorettype != EVENT_TRIGGEROID))
-		opaque = false;
-	else if (proc->prolang == ClanguageId)
-		opaque = !is_safe_library(TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &null)));
-	else
-		opaque = is_untrusted_language(LANGOID, ObjectIdGetDatum(proc->prolang));
-	ReleaseSysCache(tuple);
-	return opaque;
+	class = qdb_classify_function(function);
+	if (class.volatility != PROVOLATILE_VOLATILE ||
+		(triggers_only && class.result_type != TRIGGEROID && class.result_type != EVENT_TRIGGEROID))
+		return false;
+	return class.language == QDB_LANGUAGE_UNTRUSTED ||
+		(class.language == QDB_LANGUAGE_C && !is_safe_library(qdb_function_library(function)));
 }
 
 /* Citus reopens its connections as needed, so a session that has called it can still move. */
@@ -268,57 +246,39 @@ qdb_check_query_effects(const PlannedStmt *plan)
 /* ---- utility commands ---- */
 
 static bool
-command_has_effects(const Node *node)
+writes_foreign_table(const Node *node)
 {
-	const CopyStmt *copy = (const CopyStmt *) node;
 	ListCell   *cell;
 
-	switch (nodeTag(node))
+	if (IsA(node, CopyStmt))
+		return ((const CopyStmt *) node)->is_from && names_foreign_table(((const CopyStmt *) node)->relation);
+	if (!IsA(node, TruncateStmt))
+		return false;
+	foreach(cell, ((const TruncateStmt *) node)->relations)
 	{
-		case T_CopyStmt:
-			return copy->is_program || (copy->is_from ? names_foreign_table(copy->relation) : copy->filename != NULL);
-		case T_TruncateStmt:
-			foreach(cell, ((const TruncateStmt *) node)->relations)
-			{
-				if (names_foreign_table(lfirst(cell)))
-					return true;
-			}
-			return false;
-		case T_AlterSystemStmt:
-		case T_CreateSubscriptionStmt:
-		case T_AlterSubscriptionStmt:
-		case T_DropSubscriptionStmt:
+		if (names_foreign_table(lfirst(cell)))
 			return true;
-		default:
-			return false;
 	}
+	return false;
 }
 
-/* Returns NULL if the block names none. */
-const char *
-qdb_block_language(const DoStmt *block)
+/* PostgreSQL refuses a block in a language that does not exist. */
+static bool
+is_opaque_block(const DoStmt *block)
 {
-	ListCell   *cell;
+	const char *name = qdb_block_language(block);
+	Oid			language = name != NULL ? get_language_oid(name, true) : InvalidOid;
 
-	foreach(cell, block->args)
-	{
-		DefElem    *option = lfirst(cell);
-
-		if (strcmp(option->defname, "language") == 0)
-			return defGetString(option);
-	}
-	return NULL;
+	return OidIsValid(language) && qdb_classify_language(language) == QDB_LANGUAGE_UNTRUSTED;
 }
 
 /* Called before a utility command is executed. */
 void
 qdb_check_utility_effects(const Node *node)
 {
-	const char *language = IsA(node, DoStmt) ? qdb_block_language((const DoStmt *) node) : NULL;
-
-	if (language != NULL && is_untrusted_language(LANGNAME, CStringGetDatum(language)))
+	if (IsA(node, DoStmt) && is_opaque_block((const DoStmt *) node))
 		record_opaque_call(InvalidOid);
-	else if (command_has_effects(node))
+	else if ((qdb_statement_traits(node) & QDB_NO_EFFECTS) == 0 || writes_foreign_table(node))
 		qdb_record_effect();
 }
 

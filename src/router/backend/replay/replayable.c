@@ -14,11 +14,9 @@
  */
 #include "router/backend/replay/replay.h"
 
-#include "access/htup_details.h"
 #include "access/transam.h"
 #include "access/xact.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "nodes/nodeFuncs.h"
@@ -27,7 +25,9 @@
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/syscache.h"
+
+#include "base/statement/functions.h"
+#include "base/statement/traits.h"
 #include "server/executor.h"
 
 /* The transaction has an advisory lock or a lock from LOCK TABLE. */
@@ -63,57 +63,16 @@ qdb_is_plain_read(const PlannedStmt *plan)
 bool
 qdb_is_plain_command(const Node *node)
 {
-	switch (nodeTag(node))
-	{
-		case T_TransactionStmt:
-			{
-				TransactionStmtKind kind = ((const TransactionStmt *) node)->kind;
-
-				return kind != TRANS_STMT_COMMIT_PREPARED && kind != TRANS_STMT_ROLLBACK_PREPARED;
-			}
-		case T_CopyStmt:
-			return !((const CopyStmt *) node)->is_from;
-		case T_CallStmt:
-		case T_ClosePortalStmt:
-		case T_ConstraintsSetStmt:
-		case T_DeallocateStmt:
-		case T_DeclareCursorStmt:
-		case T_DiscardStmt:
-		case T_ExecuteStmt:
-		case T_ExplainStmt:
-		case T_FetchStmt:
-		case T_ListenStmt:
-		case T_PrepareStmt:
-		case T_UnlistenStmt:
-		case T_VariableSetStmt:
-		case T_VariableShowStmt:
-			return true;
-		case T_DoStmt:
-			{
-				const char *language = qdb_block_language((const DoStmt *) node);
-
-				return language == NULL || strcmp(language, "plpgsql") == 0;
-			}
-		default:
-			return false;
-	}
+	return (qdb_statement_traits(node) & QDB_PLAIN) != 0;
 }
 
-/* Everything that a function in SQL or PL/pgSQL does passes through our hooks. */
+/* The hooks see all that a transparent function does, and one that is not volatile promises to do nothing. */
 static bool
-is_transparent_function(Oid function, bool must_be_interpreted)
+is_transparent_or_stable(Oid function)
 {
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	Form_pg_proc proc;
-	bool		transparent;
+	QdbFunction class = qdb_classify_function(function);
 
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	proc = (Form_pg_proc) GETSTRUCT(tuple);
-	transparent = (proc->provolatile != PROVOLATILE_VOLATILE && !must_be_interpreted) || proc->prolang == SQLlanguageId ||
-		strcmp(get_language_name(proc->prolang, false), "plpgsql") == 0;
-	ReleaseSysCache(tuple);
-	return transparent;
+	return class.language == QDB_LANGUAGE_TRANSPARENT || class.volatility != PROVOLATILE_VOLATILE;
 }
 
 /* These only copy shared memory.  Monitoring calls them during a failover, and should neither wait for a replay nor prevent it. */
@@ -147,7 +106,7 @@ qdb_is_plain_function(Oid function)
 
 	if (*slot == function)
 		return true;
-	if (!is_transparent_function(function, false) && function != F_PG_SLEEP &&
+	if (!is_transparent_or_stable(function) && function != F_PG_SLEEP &&
 		!qdb_ask_distributed(is_harmless_function, function) && !reports_cluster_state(function))
 		return false;
 	if (function < FirstGenbkiObjectId)
@@ -198,7 +157,8 @@ qdb_check_triggers_replay(const TriggerDesc *triggers)
 
 		if (trigger->tgdeferrable && trigger->tgqual != NULL)
 			forbid_by_name("met the conditional deferrable trigger", trigger->tgname);
-		else if (trigger->tgfoid >= FirstGenbkiObjectId && !is_transparent_function(trigger->tgfoid, true))
+		else if (trigger->tgfoid >= FirstGenbkiObjectId &&
+				 qdb_classify_function(trigger->tgfoid).language != QDB_LANGUAGE_TRANSPARENT)
 			forbid_by_name("met a trigger that is not in PL/pgSQL,", trigger->tgname);
 	}
 }
@@ -249,16 +209,9 @@ qdb_reset_replayable(void)
 static bool
 is_replayable_command(const Node *node, bool top_level)
 {
-	if (IsA(node, TransactionStmt))
-	{
-		TransactionStmtKind kind = ((const TransactionStmt *) node)->kind;
+	QdbTraits	traits = qdb_statement_traits(node);
 
-		return kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START || kind == TRANS_STMT_SAVEPOINT ||
-			kind == TRANS_STMT_RELEASE || kind == TRANS_STMT_ROLLBACK_TO;
-	}
-	if (IsA(node, DiscardStmt) || IsA(node, ListenStmt) || IsA(node, UnlistenStmt))
-		return false;
-	return (top_level || IsA(node, CallStmt) || IsA(node, DoStmt)) && qdb_is_plain_command(node);
+	return (traits & QDB_REPLAYABLE) != 0 && (top_level || (traits & QDB_RUNS_CODE) != 0);
 }
 
 /* Called before a utility command is executed.  Plain reads do not wait for a replay, so they would overtake ACCESS EXCLUSIVE. */

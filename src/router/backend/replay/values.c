@@ -21,7 +21,6 @@
 #include "access/relation.h"
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_sequence.h"
 #include "catalog/pg_type.h"
@@ -40,6 +39,8 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
+
+#include "base/statement/functions.h"
 #include "utils/uuid.h"
 
 #define MAX_VALUES_BYTES	(QDB_NOTE_MAX_BYTES / 2)	/* per request */
@@ -341,17 +342,10 @@ call_lock(PG_FUNCTION_ARGS)
 static bool
 is_uuid_generator(Oid function)
 {
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	Form_pg_proc proc;
-	bool		generates;
+	QdbFunction class = qdb_classify_function(function);
 
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	proc = (Form_pg_proc) GETSTRUCT(tuple);
-	generates = proc->prorettype == UUIDOID && proc->pronargs == 0 && proc->provolatile == PROVOLATILE_VOLATILE &&
-		(proc->prolang == INTERNALlanguageId || proc->prolang == ClanguageId);
-	ReleaseSysCache(tuple);
-	return generates;
+	return class.result_type == UUIDOID && class.nargs == 0 && class.volatility == PROVOLATILE_VOLATILE &&
+		(class.language == QDB_LANGUAGE_INTERNAL || class.language == QDB_LANGUAGE_C);
 }
 
 /* ---- redirecting the calls ---- */

@@ -20,7 +20,6 @@
 #include "access/xlogrecovery.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
@@ -29,16 +28,16 @@
 #include "storage/proc.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
-#include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 #include "utils/timestamp.h"
 #include "utils/typcache.h"
 
 #include "base/router_pool.h"
+#include "base/statement/functions.h"
+#include "base/statement/traits.h"
 #include "core/router/replica_functions.h"
 
 #define MAX_RELATIONS	10000
@@ -236,59 +235,45 @@ qdb_check_reader_workers(const PlannedStmt *plan)
 
 /* ---- functions ---- */
 
-static char *
-text_of(HeapTuple tuple, AttrNumber column)
-{
-	bool		null;
-
-	return TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple, column, &null));
-}
-
 /* A superuser can declare a built-in function again, under another name and with any volatility. */
 static bool
-is_allowed_builtin(HeapTuple tuple)
+is_allowed_builtin(Oid function, char volatility)
 {
-	Form_pg_proc proc = (Form_pg_proc) GETSTRUCT(tuple);
 	char	   *symbol;
 	Oid			builtin;
 	bool		allowed;
 
-	if (proc->oid < FirstNormalObjectId && proc->provolatile == PROVOLATILE_IMMUTABLE)
+	if (function < FirstNormalObjectId && volatility == PROVOLATILE_IMMUTABLE)
 		return true;
-	symbol = text_of(tuple, Anum_pg_proc_prosrc);
-
-	builtin = proc->oid < FirstNormalObjectId ? proc->oid : fmgr_internal_function(symbol);
-	allowed = OidIsValid(builtin) && qdb_builtin_runs_on_replica(symbol, func_volatile(builtin));
+	symbol = qdb_function_symbol(function);
+	builtin = function < FirstNormalObjectId ? function : fmgr_internal_function(symbol);
+	allowed = OidIsValid(builtin) &&
+		qdb_builtin_runs_on_replica(symbol, builtin == function ? volatility : func_volatile(builtin));
 	pfree(symbol);
 	return allowed;
 }
 
-/* The parts of an aggregate, and all that a function in SQL or PL/pgSQL does, pass through our hooks. */
+/* The parts of an aggregate pass through our hooks. */
 static bool
-is_allowed_function(HeapTuple tuple)
+is_allowed_function(Oid function)
 {
-	Form_pg_proc proc = (Form_pg_proc) GETSTRUCT(tuple);
+	QdbFunction class = qdb_classify_function(function);
 
-	if (proc->prokind == PROKIND_AGGREGATE)
+	if (class.kind == PROKIND_AGGREGATE)
 		return true;
-	if (proc->prolang == INTERNALlanguageId)
-		return is_allowed_builtin(tuple);
-	if (proc->prolang == ClanguageId)
-		return qdb_library_runs_on_replica(text_of(tuple, Anum_pg_proc_probin), proc->provolatile);
-	calls_user_code |= proc->oid >= FirstNormalObjectId;
-	return proc->prolang == SQLlanguageId || strcmp(get_language_name(proc->prolang, false), "plpgsql") == 0;
+	if (class.language == QDB_LANGUAGE_INTERNAL)
+		return is_allowed_builtin(function, class.volatility);
+	if (class.language == QDB_LANGUAGE_C)
+		return qdb_library_runs_on_replica(qdb_function_library(function), class.volatility);
+	calls_user_code |= function >= FirstNormalObjectId;
+	return class.language == QDB_LANGUAGE_TRANSPARENT;
 }
 
 /* Called before a function is executed, also by the planner. */
 void
 qdb_check_reader_function(Oid function)
 {
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	bool		allowed = HeapTupleIsValid(tuple) && is_allowed_function(tuple);
-
-	if (HeapTupleIsValid(tuple))
-		ReleaseSysCache(tuple);
-	if (!allowed)
+	if (!is_allowed_function(function))
 		decline("the function", get_func_name(function));
 }
 
@@ -319,16 +304,11 @@ take_access_mode(const PlannedStmt *original)
 PlannedStmt *
 qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
 {
-	const TransactionStmt *command = (const TransactionStmt *) pstmt->utilityStmt;
+	Node	   *node = pstmt->utilityStmt;
 
-	if (top_level && IsA(command, TransactionStmt) && !command->chain)
-	{
-		if (command->kind == TRANS_STMT_BEGIN || command->kind == TRANS_STMT_START)
-			return command->options != NIL ? take_access_mode(pstmt) : pstmt;
-		if (command->kind == TRANS_STMT_COMMIT || command->kind == TRANS_STMT_ROLLBACK)
-			return pstmt;
-	}
-	decline("the command", CreateCommandName(pstmt->utilityStmt));
+	if (!top_level || (qdb_statement_traits(node) & QDB_ON_REPLICA) == 0)
+		decline("the command", CreateCommandName(node));
+	return IsA(node, TransactionStmt) && ((TransactionStmt *) node)->options != NIL ? take_access_mode(pstmt) : pstmt;
 }
 
 /* Returns false if the primary could not continue the block.  No snapshot can go there, and an index has no rows. */

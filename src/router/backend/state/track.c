@@ -11,15 +11,14 @@
  */
 #include "router/backend/state/state.h"
 
-#include "access/htup_details.h"
+#include "access/transam.h"
 #include "access/xlog.h"
-#include "catalog/pg_language.h"
-#include "catalog/pg_proc.h"
 #include "mb/pg_wchar.h"
 #include "utils/fmgroids.h"
 #include "utils/memutils.h"
-#include "utils/syscache.h"
 #include "utils/timestamp.h"
+
+#include "base/statement/functions.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
@@ -127,24 +126,13 @@ qdb_track_close(void)
 		may_have_changed = stale = true;
 }
 
-static bool
-is_written_in_c(Oid function)
-{
-	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	bool		found = HeapTupleIsValid(tuple) && ((Form_pg_proc) GETSTRUCT(tuple))->prolang == ClanguageId;
-
-	if (HeapTupleIsValid(tuple))
-		ReleaseSysCache(tuple);
-	return found;
-}
-
 /* Called before a function is executed. */
 void
 qdb_track_function(Oid function)
 {
 	qdb_pin_function(function);
 	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
-		(function >= FirstNormalObjectId && is_written_in_c(function) &&
+		(function >= FirstNormalObjectId && qdb_classify_function(function).language == QDB_LANGUAGE_C &&
 		 !qdb_ask_distributed(is_harmless_function, function));
 }
 
