@@ -105,34 +105,11 @@ qdb_default_role(void)
 #endif
 }
 
-List *
-qdb_list_prepared_statements(void)
-{
-	List	   *statements = list_entries("Prepared Queries");
-	ListCell   *cell;
-
-	foreach(cell, statements)
-	{
-		lfirst(cell) = ((PreparedStatement *) lfirst(cell))->plansource;
-	}
-	return statements;
-}
-
 /* An entry begins with its name. */
 List *
 qdb_list_prepared_names(void)
 {
 	return list_entries("Prepared Queries");
-}
-
-bool
-qdb_has_other_search_path(const CachedPlanSource *source)
-{
-#if PG_VERSION_NUM >= 170000
-	return source->search_path != NULL && !SearchPathMatchesCurrentEnvironment(source->search_path);
-#else
-	return source->search_path != NULL && !OverrideSearchPathMatchesCurrent(source->search_path);
-#endif
 }
 
 bool

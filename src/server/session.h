@@ -12,7 +12,6 @@
 
 #include "lib/stringinfo.h"
 #include "nodes/pg_list.h"
-#include "utils/plancache.h"
 
 /* The "extra" data of the parameters role and session_authorization begins with the OID of the role. */
 static inline Oid
@@ -24,12 +23,8 @@ qdb_role_of_extra(const void *extra)
 /* The role that RESET ROLE returns to, or InvalidOid if that is "none". */
 extern Oid	qdb_default_role(void);
 
-/* The CachedPlanSource of each named prepared statement. */
-extern List *qdb_list_prepared_statements(void);
+/* The names of the session's prepared statements. */
 extern List *qdb_list_prepared_names(void);
-
-/* Was the statement last analyzed under another search_path than the current one? */
-extern bool qdb_has_other_search_path(const CachedPlanSource *source);
 
 extern bool qdb_has_sequence_values(void);
 

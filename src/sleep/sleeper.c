@@ -61,7 +61,7 @@ static const char *const obstacles[] = {
 	[QDB_ROUTER_HAS_REQUEST] = "a client is running a statement",
 	[QDB_ROUTER_HAS_TRANSACTION] = "a session is in a transaction",
 	[QDB_ROUTER_HAS_PIN] = "a session has state that cannot be moved, such as a temporary table, a lock or LISTEN",
-	[QDB_ROUTER_HAS_PREDECESSOR] = "a router of an earlier release still has clients",
+	[QDB_ROUTER_HAS_PREDECESSOR] = "a router of an earlier server process does not answer",
 };
 
 static int64

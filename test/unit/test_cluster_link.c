@@ -177,7 +177,7 @@ only_the_primary_reports_an_epoch(void)
 static void
 greeting_names_the_caller(void)
 {
-	QdbNote		note = {.kind = QDB_NOTE_HELLO,.hello = {.version2 = true,.caller = {OTHER_ID, 9}}};
+	QdbNote		note = {.kind = QDB_NOTE_HELLO,.hello = {.caller = {OTHER_ID, 9}}};
 	QdbNote		decoded;
 	uint8_t		bytes[1024];
 	uint32_t	length = sizeof(bytes);

@@ -159,7 +159,7 @@ requests_have_the_limits_of_the_server(void)
 }
 
 static void
-notes_of_version_2_extend_those_of_version_1(void)
+the_high_byte_of_pins_is_omitted_if_zero(void)
 {
 	QdbNote		note = {.kind = QDB_NOTE_HOLDS,.holds = {QDB_PIN_SEED | QDB_PIN_LOCK, true}};
 	QdbNote		read;
@@ -168,23 +168,35 @@ notes_of_version_2_extend_those_of_version_1(void)
 
 	CHECK(qdb_note_encode(&note, bytes, &length) && length == 4);
 	CHECK(qdb_note_decode(bytes, length, &read) && read.holds.pins == note.holds.pins);
-	note.holds.pins = qdb_pins_for_version1(QDB_PIN_SEED);
-	CHECK(note.holds.pins != 0 && qdb_note_encode(&note, bytes, &length) && length == 3);
+	note.holds.pins = QDB_PIN_LOCK;
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 3);
+}
 
-	memset(&note, 0, sizeof(note));
-	note.kind = QDB_NOTE_HELLO;
-	note.hello.client_pid = 7;
-	for (int version2 = 0; version2 < 2; version2++)
-	{
-		note.hello.version2 = version2;
-		length = sizeof(bytes);
-		CHECK(qdb_note_encode(&note, bytes, &length) && qdb_note_decode(bytes, length, &read));
-		CHECK(read.hello.version2 == version2 && read.hello.client_pid == (version2 ? 7U : 0U));
-	}
+/* Release 0.5.0 reads these bytes, although they tell nothing. */
+static void
+constant_fields_stay_on_the_wire(void)
+{
+	const uint8_t signature[2 + QDB_RESULT_HASH_SIZE] = {0};
+	QdbNote		note = {.kind = QDB_NOTE_HELLO,.hello.client_pid = 7};
+	QdbNote		read;
+	uint8_t		bytes[512];
+	uint32_t	length = sizeof(bytes);
+
+	CHECK(qdb_note_encode(&note, bytes, &length) && bytes[length - 21] == 1);
+	CHECK(qdb_note_decode(bytes, length, &read) && read.hello.client_pid == 7);
+	bytes[length - 21] = 0;
+	CHECK(!qdb_note_decode(bytes, length, &read));
+
+	note = (QdbNote) {.kind = QDB_NOTE_SIGNATURE,.signature = {signature, sizeof(signature)}};
+	length = sizeof(bytes);
+	CHECK(qdb_note_encode(&note, bytes, &length) && length == 1 + 2 + 4 + sizeof(signature));
+	CHECK(qdb_note_decode(bytes, length, &read) && read.signature.length == sizeof(signature));
+	note.signature.length--;
+	CHECK(!qdb_note_encode(&note, bytes, &length));
 }
 
 static void
-restore_without_replay_has_the_format_of_version_1(void)
+restore_without_replay_is_short(void)
 {
 	QdbNote		note = {.kind = QDB_NOTE_RESTORE,.restore.status = 'T'};
 	QdbNote		read;
@@ -246,9 +258,9 @@ the_rest_of_a_copy_starts_no_work(void)
 		CHECK(qdb_starts_work(*type));
 }
 
-/* Release 0.3.0 reads a kind byte, a sized summary, the start time and the sized values, and nothing more. */
+/* The note has a kind byte, a sized summary, the start time and the sized values, and nothing more. */
 static void
-a_transcript_note_keeps_the_layout_of_release_0_3_0(void)
+the_last_fields_of_a_transcript_note_count_as_values(void)
 {
 	const uint8_t values[2 * QDB_GENERATED_SIZE] = {7};
 	QdbNote		note = {.kind = QDB_NOTE_TRANSCRIPT,.transcript = {.values = {values, sizeof(values)}}};
@@ -295,12 +307,13 @@ static const Test tests[] = {
 	TEST(comments_are_not_statements),
 	TEST(only_a_lone_commit_counts),
 	TEST(requests_have_the_limits_of_the_server),
-	TEST(notes_of_version_2_extend_those_of_version_1),
-	TEST(restore_without_replay_has_the_format_of_version_1),
+	TEST(the_high_byte_of_pins_is_omitted_if_zero),
+	TEST(constant_fields_stay_on_the_wire),
+	TEST(restore_without_replay_is_short),
 	TEST(a_replay_compares_what_the_client_or_the_router_relies_on),
 	TEST(a_message_names_its_statement),
 	TEST(the_rest_of_a_copy_starts_no_work),
-	TEST(a_transcript_note_keeps_the_layout_of_release_0_3_0),
+	TEST(the_last_fields_of_a_transcript_note_count_as_values),
 	TEST(a_replay_skips_only_primaries_that_never_accepted_writes),
 	TEST(a_writer_does_not_overtake_a_reader),
 };

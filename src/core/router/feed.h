@@ -25,7 +25,7 @@
 #define QDB_FEED_POSITION	'P' /* also the heartbeat */
 #define QDB_FEED_CANCEL		'C' /* a cancel key, for an earlier router */
 #define QDB_FEED_LOG		'L' /* a log message of an earlier router */
-#define QDB_FEED_HOLD		'H' /* to and from an earlier router, since 0.5.0 */
+#define QDB_FEED_HOLD		'H' /* to and from an earlier router */
 #define QDB_FEED_FLOOR		'R' /* likewise; a QdbReadFloor */
 
 typedef struct QdbFeedRequest

@@ -45,7 +45,7 @@ walk_commit(QdbWalker *w, QdbCommitEnd *end)
 	qdb_walk_u64(w, &end->lsn);
 }
 
-/* Does the note have version 2 fields?  "present" is used only when writing. */
+/* Some fields at the end of a note are omitted if they are zero.  "present" is used only when writing. */
 static bool
 has_tail(const QdbWalker *w, bool present)
 {
@@ -55,6 +55,8 @@ has_tail(const QdbWalker *w, bool present)
 static void
 walk_hello(QdbWalker *w, QdbRouteHello *hello)
 {
+	bool		always = true;
+
 	qdb_walk_u64(w, &hello->member);
 	qdb_walk_u64(w, &hello->incarnation);
 	qdb_walk_text(w, hello->name, sizeof(hello->name));
@@ -73,10 +75,8 @@ walk_hello(QdbWalker *w, QdbRouteHello *hello)
 	qdb_walk_u64(w, &hello->doubt.request_number);
 	qdb_walk_u64(w, &hello->doubt.since);
 	walk_commit(w, &hello->committed);
-	if (!has_tail(w, hello->version2))
-		return;
-	qdb_walk_bool(w, &hello->version2);
-	w->bad |= !hello->version2;
+	qdb_walk_bool(w, &always);
+	w->bad |= !always;
 	walk_sized(w, &hello->client_chain);
 	qdb_walk_u32(w, &hello->client_pid);
 	walk_commit(w, &hello->seen);
@@ -104,10 +104,7 @@ walk_holds(QdbWalker *w, uint16_t *pins, bool *resend)
 		*pins = (uint16_t) (high << 8 | low);
 }
 
-/*
- * Routers of release 0.3.0 reject additional fields, so the last four are part of the values.  Its backends
- * ignore what follows the last whole value.
- */
+/* The last four fields count toward the length of the values, and are omitted if the kind is none. */
 static void
 walk_transcript(QdbWalker *w, QdbTranscriptNote *transcript)
 {
@@ -191,11 +188,16 @@ walk_turn(QdbWalker *w, QdbTurn *turn)
 	w->bad |= turn->kind > QDB_TURN_WAIT;
 }
 
-static bool
-is_signature(QdbBytes bytes)
+/* An empty string precedes it. */
+static void
+walk_signature(QdbWalker *w, QdbBytes *bytes)
 {
-	return bytes.data != NULL && bytes.length >= 2 &&
-		bytes.length == 2 + 4 * (uint32_t) (bytes.data[0] << 8 | bytes.data[1]) + QDB_RESULT_HASH_SIZE;
+	char		empty[] = "";
+
+	qdb_walk_text(w, empty, sizeof(empty));
+	walk_sized(w, bytes);
+	w->bad |= bytes->data == NULL || bytes->length < 2 ||
+		bytes->length != 2 + 4 * (uint32_t) (bytes->data[0] << 8 | bytes->data[1]) + QDB_RESULT_HASH_SIZE;
 }
 
 static void
@@ -212,7 +214,7 @@ walk_note(QdbWalker *w, void *fields)
 		case QDB_NOTE_RESTORE:
 			qdb_walk_u8(w, &note->restore.status);
 			qdb_walk_bool(w, &note->restore.report);
-			qdb_walk_u32(w, &note->restore.nstatements);
+			qdb_walk_u32(w, &note->restore.nshapeless);
 			walk_sized(w, &note->restore.settings);
 			if (!has_tail(w, note->restore.nreplayed > 0 || note->restore.resends))
 				break;
@@ -251,9 +253,7 @@ walk_note(QdbWalker *w, void *fields)
 			qdb_walk_bool(w, &note->leave.has_receipt);
 			break;
 		case QDB_NOTE_SIGNATURE:
-			qdb_walk_text(w, note->signature.name, sizeof(note->signature.name));
-			walk_sized(w, &note->signature.bytes);
-			w->bad |= note->signature.bytes.length > 0 && !is_signature(note->signature.bytes);
+			walk_signature(w, &note->signature);
 			break;
 		case QDB_NOTE_SUPPLY:
 			break;
@@ -369,10 +369,4 @@ qdb_pin_text(uint16_t pins)
 		(pins & QDB_PIN_ORIGIN) ? "a replication origin" :
 		(pins & QDB_PIN_BACKUP) ? "a backup in progress" :
 		"more prepared statements or settings than the router can store";
-}
-
-uint16_t
-qdb_pins_for_version1(uint16_t pins)
-{
-	return pins > UINT8_MAX ? (pins & UINT8_MAX) | QDB_PIN_SIZE : pins;
 }

@@ -9,13 +9,12 @@
  * plus notes: control messages of type QDB_NOTE, whose first byte is their kind.  Clients can neither
  * see nor send notes.
  *
- * Members are upgraded one at a time, so either end may support only version 1 of the notes.  Version
- * 2 is negotiated with ALPN during the TLS handshake.  It adds new kinds of notes, and appends fields
- * to existing ones.  A router that knows version 3 appends QDB_ROUTE_VERSION3 to the client's parameters
- * in HELLO, as a name without a value, which older backends ignore.  The backend accepts it by sending DATABASE.
+ * A router appends QDB_ROUTE_OFFERS to the client's parameters in HELLO, as a name without a value.  Letters follow
+ * it, without a terminating zero.  Each offers a feature, and a backend ignores those that it does not know.  A new
+ * feature gets a new letter.
  *
- * Letters can follow that name, without a terminating zero, so that older backends ignore them too.  Each offers
- * a feature.
+ * Every supported release has QDB_FEATURE_SUPPLY, so each end refuses the other if that is not offered or not accepted.
+ * A router of release 0.5.0 also needs the backend to select QDB_ROUTE_ALPN.
  *
  *-------------------------------------------------------------------------
  */
@@ -24,9 +23,10 @@
 
 #include "core/state/state.h"
 
+#define QDB_OLDEST_RELEASE "0.5.0"
 #define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
-#define QDB_ROUTE_VERSION3		"quantadb-router-3"
+#define QDB_ROUTE_OFFERS		"quantadb-router-3"
 #define QDB_FEATURE_SUPPLY		"s" /* accepted with the note SUPPLY */
 #define QDB_FEATURE_CONFIRM		"c" /* the router answers WANT on every link */
 #define QDB_FEATURE_SPLIT	"a"		/* for the route auto; accepted with the note POSITION */
@@ -41,7 +41,7 @@
 
 /*
  * The CONNECTION LIMIT of the role and of the database, as two decimal numbers.  The backend reports it before
- * the WELCOME of a login, if there is a limit.  An older router passes it on to the client, which ignores it.
+ * the WELCOME of a login, if there is a limit.
  */
 #define QDB_LIMITS_PARAMETER	"quantadb.connection_limits"
 
@@ -50,14 +50,13 @@
 
 /*
  * In place of HELLO, a router can send QDB_READY with the body of a feed request.  If it has presented a pass, the
- * backend replies with an empty QDB_READY, and waits for HELLO.  Otherwise it sends a pass and exits.  A backend of
- * release 0.4.0 exits without a message.
+ * backend replies with an empty QDB_READY, and waits for HELLO.  Otherwise it sends a pass and exits.
  */
 #define QDB_READY				'r'
 
 /*
  * If the handshake has agreed on this protocol, the router sends only the ID of a link.  The server cancels the
- * statement of that link's backend, and closes the connection.  Releases up to 0.5.0 agree on no protocol.
+ * statement of that link's backend, and closes the connection.  Release 0.5.0 agrees on no protocol.
  */
 #define QDB_CANCEL_ALPN			"\017quantadb-cancel"
 
@@ -131,8 +130,6 @@ typedef struct QdbRouteHello
 	uint64_t	former;			/* ID of the session's previous link */
 	QdbDoubt	doubt;
 	QdbCommitEnd committed;		/* last commit reported to the client */
-
-	bool		version2;		/* if false, the following fields are zero */
 	QdbBytes	client_chain;	/* intermediate certificates, as concatenated
 								 * DER */
 	uint32_t	client_pid;		/* the process ID that the client knows */
@@ -179,7 +176,7 @@ typedef enum QdbOutcome
 #define QDB_RESULT_HASH_SIZE	8
 
 /*
- * With QDB_FEATURE_SUPPLY, a moved session gets each prepared statement at its first use.  The router sends
+ * A moved session gets each prepared statement at its first use.  The router sends
  * items: the key of the link, a kind (1 byte), the length of a shape (4 bytes), the shape, and a body.
  *
  * An item that follows RESTORE or answers WANT is a message of type QDB_SUPPLY.  Each Close message of a moved session
@@ -201,8 +198,7 @@ typedef enum QdbOutcome
 /* What an open transaction holds.  Each kind includes the previous one. */
 typedef enum QdbReplayKind
 {
-	QDB_REPLAY_NONE,			/* no transaction, one on a replica, or one of
-								 * release 0.3.0 */
+	QDB_REPLAY_NONE,			/* no transaction, or one on a replica */
 	QDB_REPLAY_READS,			/* its start time, and the locks of plain reads */
 	QDB_REPLAY_WRITES			/* any other locks, changes or sequence values */
 } QdbReplayKind;
@@ -310,11 +306,9 @@ typedef enum QdbNoteKind
 	QDB_NOTE_COMMITTED,
 	QDB_NOTE_LEAVE,				/* replaces an error that another node would
 								 * not raise */
+	QDB_NOTE_SIGNATURE,			/* of the statement being prepared */
 
-	/* version 2 */
-	QDB_NOTE_SIGNATURE,			/* from the backend: for the statement being
-								 * prepared; from the router: one per request
-								 * of RESTORE */
+	/* from either end */
 	QDB_NOTE_SEEN,				/* from the backend of a read-only session */
 	QDB_NOTE_TRANSCRIPT,		/* from the backend: at the end of a request
 								 * that can be replayed; from the router:
@@ -323,10 +317,9 @@ typedef enum QdbNoteKind
 	QDB_NOTE_CARRY = 20,		/* from the backend: before LEAVE in a
 								 * switchover; from the router: the same note,
 								 * before RESTORE */
-	QDB_NOTE_ANNOUNCE,			/* from the router: before HELLO; a backend of
-								 * release 0.3.0 exits without a message */
+	QDB_NOTE_ANNOUNCE,			/* from the router: before HELLO */
 
-	/* version 3 */
+	/* not on a cluster link */
 	QDB_NOTE_DATABASE,			/* from the backend: before WELCOME */
 	QDB_NOTE_PARTING,			/* from the backend: in response to Sync and
 								 * Flush; from the router: the same note, before
@@ -337,7 +330,7 @@ typedef enum QdbNoteKind
 	QDB_NOTE_READING,			/* from the backend on a replica: at the end of a request */
 	QDB_NOTE_TURN,				/* from the router: in an item */
 
-	/* QDB_FEATURE_SUPPLY, all from the backend */
+	/* from the backend */
 	QDB_NOTE_SUPPLY = 27,		/* before WELCOME */
 	QDB_NOTE_SHAPE,				/* before ParseComplete or STATEMENT; see
 								 * backend/statements/shape.c */
@@ -358,12 +351,9 @@ typedef struct QdbNote
 			uint8_t		status; /* the client's last transaction status: I, T
 								 * or E */
 			bool		report; /* send all ParameterStatus messages again */
-			uint32_t	nstatements;	/* number of following requests that
-										 * prepare statements; they get no
-										 * response */
+			uint32_t	nshapeless; /* statements that no backend can restore; only release 0.5.0 sends any */
 			QdbBytes	settings;
-			uint32_t	nreplayed;	/* version 2: number of requests after
-									 * those that replay the open transaction */
+			uint32_t	nreplayed;	/* number of following requests that replay the open transaction */
 			bool		resends;	/* the request that ANNOUNCE has placed in
 									 * the queue comes next */
 		}			restore;
@@ -377,7 +367,7 @@ typedef struct QdbNote
 		QdbBytes	settings;
 		struct
 		{
-			uint16_t	pins;	/* in version 1, only the low byte */
+			uint16_t	pins;
 			bool		resend; /* quantadb.router_resend */
 		}			holds;
 		struct
@@ -385,11 +375,7 @@ typedef struct QdbNote
 			char		name[QDB_NAME_SIZE];	/* empty for all statements */
 			QdbBytes	text;	/* empty if deallocated */
 		}			statement;
-		struct
-		{
-			char		name[QDB_NAME_SIZE];	/* only from the router */
-			QdbBytes	bytes;	/* empty if unknown */
-		}			signature;
+		QdbBytes	signature;
 		QdbBytes	shape;
 		char		wanted[QDB_NAME_SIZE];	/* empty for all statements */
 		struct
@@ -436,8 +422,5 @@ extern bool qdb_error_is_fatal(QdbBytes body);
 
 /* Describes one of the pins, to follow "because it has" in a message. */
 extern const char *qdb_pin_text(uint16_t pins);
-
-/* Converts pins for a version 1 router, which ends the session if any bit is set. */
-extern uint16_t qdb_pins_for_version1(uint16_t pins);
 
 #endif							/* QDB_CORE_ROUTER_ROUTE_H */

@@ -304,8 +304,6 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt, top_level);
 	qdb_supply_before_utility(pstmt->utilityStmt);
-	if (kind == T_PrepareStmt && !read_only_tree)
-		qdb_restore_parameter_types((PrepareStmt *) pstmt->utilityStmt);
 	run_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(kind, pstmt, text);
@@ -455,11 +453,8 @@ authenticated(Port *port, int status)
 	qdb_watch_effects(qdb_await_router);
 	qdb_tell_distributed(after_login);
 	qdb_watch_seed();
-	if (qdb_route_hello->version2)
-	{
-		next_analyze = post_parse_analyze_hook;
-		post_parse_analyze_hook = post_analyze;
-	}
+	next_analyze = post_parse_analyze_hook;
+	post_parse_analyze_hook = post_analyze;
 	if (qdb_route_hello->epoch == 0)
 		qdb_read_elsewhere = qdb_leave_stalled_replica;
 	if (qdb_route_hello->resumes)

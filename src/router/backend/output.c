@@ -21,7 +21,7 @@
  *
  * A new session goes through the phases STARTUP, LOGIN and SERVING.  A moved session has the phase
  * RESTORING before SERVING, and then REPLAYING if its open transaction is replayed.  Its client has
- * already seen the responses to the requests of these phases, so they are discarded.
+ * already seen the messages of these phases, so they are discarded.
  *
  *-------------------------------------------------------------------------
  */
@@ -79,10 +79,9 @@ send_welcome(void)
 	QdbNote		supply = {.kind = QDB_NOTE_SUPPLY};
 
 	qdb_register_routed_session();
-	if (qdb_router_has_version3)
+	if (qdb_caller_token == 0)
 		qdb_put_note(NULL, &database);
-	if (qdb_router_supplies)
-		qdb_put_note(NULL, &supply);
+	qdb_put_note(NULL, &supply);
 	if (hello->epoch != 0)
 		note.welcome.position = GetFlushRecPtr(NULL);
 	if (!hello->resumes)
@@ -107,19 +106,11 @@ send_welcome(void)
 	qdb_put_note(NULL, &note);
 	pq_flush();
 	receive_restore_note();
-	qdb_receive_supply(restore_note.restore.nstatements);
-	if (hello->version2)
-		qdb_receive_signatures(restore_note.restore.nstatements);
+	qdb_receive_supply(restore_note.restore.nshapeless);
 	qdb_phase = QDB_PHASE_RESTORING;
 	qdb_undo_login_trigger();
-
-	/*
-	 * If the session's defaults were not restored, the client may have been
-	 * sent different parameter values.
-	 */
-	if (!qdb_unpack_settings(restore_note.restore.settings,
-							 parting_note.kind == QDB_NOTE_PARTING && PgReloadTime > parting_note.parting.time))
-		restore_note.restore.report = true;
+	qdb_unpack_settings(restore_note.restore.settings,
+						parting_note.kind == QDB_NOTE_PARTING && PgReloadTime > parting_note.parting.time);
 	if (parting_note.kind == QDB_NOTE_PARTING)
 		qdb_restore_parting(&parting_note.parting);
 	qdb_find_lost_values();
@@ -166,7 +157,7 @@ finish_move(void)
 	qdb_end_keeping_cancel();
 }
 
-/* One ReadyForQuery completes the login, and one more follows for each statement and each replayed request. */
+/* One ReadyForQuery completes the login, and one more follows for each replayed request. */
 static void
 continue_move(char status)
 {
@@ -175,8 +166,6 @@ continue_move(char status)
 		if (qdb_replay->after_replayed_request(status))
 			finish_move();
 	}
-	else if (restore_note.restore.nstatements > 0)
-		restore_note.restore.nstatements--;
 	else if (restore_note.restore.nreplayed > 0)
 	{
 		qdb_phase = QDB_PHASE_REPLAYING;
@@ -198,8 +187,6 @@ end_request(char status)
 		qdb_become_idle();
 	if (qdb_phase == QDB_PHASE_LOGIN)
 		send_welcome();
-	else if (qdb_phase == QDB_PHASE_RESTORING)
-		qdb_finish_restored_statement();
 	if (qdb_phase == QDB_PHASE_RESTORING || qdb_phase == QDB_PHASE_REPLAYING)
 	{
 		continue_move(status);
@@ -299,14 +286,6 @@ put_error(const char *body, size_t length)
 		return qdb_server_methods->putmessage(QDB_MSG_ERROR, elsewhere, sizeof(elsewhere));
 	if (qdb_error_is_fatal(error))
 		return qdb_server_methods->putmessage(QDB_MSG_ERROR, body, length);
-
-	/*
-	 * A statement that can no longer be prepared is reported as missing when
-	 * the client uses it.
-	 */
-	qdb_has_lost_statement |= qdb_phase == QDB_PHASE_RESTORING;
-	if (qdb_phase == QDB_PHASE_RESTORING)
-		return 0;
 	qdb_tell_replay(before_message, QDB_MSG_ERROR, body, length);
 	if (qdb_phase == QDB_PHASE_REPLAYING)
 		return 0;
@@ -363,7 +342,7 @@ put_ready(char status)
 		status = fail_ping(status);
 	qdb_in_router_work = true;
 	awaited = end_request(status);
-	qdb_in_router_work = qdb_phase == QDB_PHASE_RESTORING;
+	qdb_in_router_work = false;
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
 	qdb_watch_lost_values();

@@ -147,6 +147,32 @@ take_client_certificate(Port *port, const QdbRouteHello *hello)
 	port->peer_cert_valid = true;
 }
 
+static bool
+is_offered(QdbBytes letters, const char *feature)
+{
+	return memchr(letters.data, feature[0], letters.length) != NULL;
+}
+
+/* "name" is the one after the client's parameters, or NULL. */
+static void
+take_offers(Port *port, const char *name, QdbBytes letters)
+{
+	if (name == NULL || strcmp(name, QDB_ROUTE_OFFERS) != 0 || !is_offered(letters, QDB_FEATURE_SUPPLY))
+		ereport(FATAL,
+				(errcode(ERRCODE_SQLSERVER_REJECTED_ESTABLISHMENT_OF_SQLCONNECTION),
+				 errmsg("the router runs a release of QuantaDB before %s", QDB_OLDEST_RELEASE),
+				 errdetail("Node \"%s\" supports the routers of release %s and later.",
+						   qdb_node_name, QDB_OLDEST_RELEASE),
+				 errhint("Install release %s on the router's node, unless it has been upgraded already, and reconnect.",
+						 QDB_OLDEST_RELEASE)));
+	qdb_router_confirms = is_offered(letters, QDB_FEATURE_CONFIRM);
+
+	/* The route can be the default of a port, so the client may not have named it. */
+	qdb_session_splits = qdb_caller_token == 0 && is_offered(letters, QDB_FEATURE_SPLIT);
+	if (qdb_session_splits)
+		port->guc_options = lappend(lappend(port->guc_options, pstrdup("quantadb.route")), pstrdup("auto"));
+}
+
 static void
 take_parameters(Port *port, QdbBytes parameters)
 {
@@ -178,19 +204,7 @@ take_parameters(Port *port, QdbBytes parameters)
 		if (strcmp(name, "application_name") == 0)
 			port->application_name = qdb_clean_ascii(value);
 	}
-	qdb_router_supplies = name != NULL && strcmp(name, QDB_ROUTE_VERSION3) == 0 &&
-		memchr(parameters.data, QDB_FEATURE_SUPPLY[0], parameters.length) != NULL;
-	qdb_router_confirms = qdb_router_supplies &&
-		memchr(parameters.data, QDB_FEATURE_CONFIRM[0], parameters.length) != NULL;
-
-	/* The router of a cluster link is not trusted with a PARTING note. */
-	qdb_router_has_version3 = name != NULL && strcmp(name, QDB_ROUTE_VERSION3) == 0 && qdb_caller_token == 0;
-
-	/* The route can be the default of a port, so the client may not have named it. */
-	qdb_session_splits = qdb_router_has_version3 && qdb_router_supplies &&
-		memchr(parameters.data, QDB_FEATURE_SPLIT[0], parameters.length) != NULL;
-	if (qdb_session_splits)
-		port->guc_options = lappend(lappend(port->guc_options, pstrdup("quantadb.route")), pstrdup("auto"));
+	take_offers(port, name, parameters);
 }
 
 /*
@@ -399,7 +413,6 @@ look_up_connection_limits(const Port *port)
 	table_close(databases, AccessShareLock);
 }
 
-/* Called after AuthenticationOk, because an older router forwards the message. */
 void
 qdb_report_connection_limits(void)
 {
@@ -433,7 +446,7 @@ qdb_finish_login(Port *port)
 		check_ticket(port, &qdb_route_hello->ticket);
 	else
 	{
-		if (qdb_router_has_version3 && !qdb_login_is_superuser)
+		if (qdb_caller_token == 0 && !qdb_login_is_superuser)
 			look_up_connection_limits(port);
 		note.ticket = make_ticket(port);
 		qdb_put_note(NULL, &note);

@@ -364,7 +364,7 @@ qdb_check_router(const QdbRouteHello *hello)
 	LWLockRelease(qdb_shared->state_lock);
 	if (why != NULL)
 		ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW), errmsg("rejected connection from a router: %s", why)));
-	if (router_certificate.cert != NULL && hello->version2 && has_issuer_key)
+	if (router_certificate.cert != NULL && has_issuer_key)
 		issue_pass(hello);
 	explicit_bzero(issuer_key, sizeof(issuer_key));
 }

@@ -18,8 +18,6 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
-#include "tcop/tcopprot.h"
-#include "utils/plancache.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
@@ -34,8 +32,6 @@
 
 #define CURRENT_US		INT64CONST(1000000) /* the lag of a current replica */
 
-bool		qdb_router_has_version3 = false;
-bool		qdb_has_lost_statement = false;
 bool		qdb_login_is_superuser = false;
 
 static Oid	last_sequence;
@@ -86,35 +82,6 @@ try_check(void (*check) (void))
 	return code;
 }
 
-/* The client may use it only under SET LOCAL search_path, where a table of the same name has other columns. */
-static void
-check_result(const CachedPlanSource *source, const List *queries)
-{
-	if (list_length(queries) == 1 && list_length(source->query_list) == 1 && qdb_has_other_search_path(source) &&
-		!qdb_have_same_result(source->query_string, linitial(queries), linitial(source->query_list)))
-		elog(ERROR, "prepared statement would have another result type");
-}
-
-/*
- * PostgreSQL keeps a statement whose table is missing, for example a temporary one that each transaction
- * creates again.  A new backend could not prepare it during the move, as it must without a shape (supply.c).
- */
-static void
-analyze_statements(void)
-{
-	ListCell   *cell;
-
-	foreach(cell, qdb_list_prepared_statements())
-	{
-		const CachedPlanSource *source = lfirst(cell);
-
-		if (source->raw_parse_tree != NULL)
-			check_result(source, pg_analyze_and_rewrite_fixedparams(copyObjectImpl(source->raw_parse_tree),
-																	source->query_string, source->param_types,
-																	source->num_params, NULL));
-	}
-}
-
 static void
 find_last_sequence(void)
 {
@@ -161,7 +128,7 @@ was_asked(void)
 {
 	QdbBytes	answer;
 
-	return qdb_router_has_version3 && qdb_unread_input() && qdb_kept_answer(&answer) && answer.length == 0 &&
+	return qdb_caller_token == 0 && qdb_unread_input() && qdb_kept_answer(&answer) && answer.length == 0 &&
 		qdb_next_message_is(QDB_MSG_FLUSH);
 }
 
@@ -178,9 +145,8 @@ qdb_report_parting(void)
 		return;
 	memset(&note, 0, sizeof(note));
 	note.kind = QDB_NOTE_PARTING;
-	parting->stays = has_interpreter() || !pack_sequences(parting) ||
-		(qdb_move_prepares_statements() && qdb_list_prepared_statements() != NIL && try_check(analyze_statements) != 0);
-	parting->unfit = qdb_has_lost_statement || !qdb_serves_route();
+	parting->stays = has_interpreter() || !pack_sequences(parting);
+	parting->unfit = !qdb_serves_route();
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
 	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes != 0 && lag_us > CURRENT_US));
 	parting->session_user = GetSessionUserId();
@@ -192,7 +158,7 @@ qdb_report_parting(void)
 	parting->time = GetCurrentTimestamp();
 	qdb_publish_reason(QDB_REASON_STAYS, !parting->stays ? NULL :
 					   has_interpreter() ? "The session has loaded a procedural language with global variables." :
-					   "The session has a prepared statement or sequence values that a new backend could not restore.");
+					   "The session has sequence values that a new backend could not restore.");
 	qdb_put_note(NULL, &note);
 }
 
@@ -203,7 +169,8 @@ qdb_report_parting(void)
 void
 qdb_restore_parting(const QdbParting *parting)
 {
-	if (!qdb_router_has_version3)
+	/* The router of a cluster link is not trusted with this note. */
+	if (qdb_caller_token != 0)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 	if (parting->session_user != GetSessionUserId() || parting->role != GetOuterUserId())
 		qdb_refuse_other_role();

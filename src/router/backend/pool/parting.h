@@ -10,9 +10,7 @@
 
 #include "router/backend/statements/statements.h"
 
-extern bool qdb_router_has_version3;
 extern bool qdb_login_is_superuser;
-extern bool qdb_has_lost_statement; /* one could not be prepared again */
 
 extern void qdb_report_parting(void);
 extern void qdb_restore_parting(const QdbParting *parting);

@@ -16,7 +16,7 @@
  *
  * A replay can take another path than the original did, and reach a COMMIT or an external effect that
  * the original never reached.  So whatever makes a transaction unfit for replay also abandons a replay,
- * before it is done.  So does a write that the original did not report, as in the transcripts of release 0.3.0.
+ * before it is done.  So does a write that the original did not report.
  *
  *-------------------------------------------------------------------------
  */
@@ -522,7 +522,7 @@ static const QdbReplayHooks hooks = {
 void
 qdb_replay_begin_block(void)
 {
-	if (in_block || !qdb_route_hello->version2 || !qdb_is_serving())
+	if (in_block || !qdb_is_serving())
 		return;
 	if (remaining > 0)
 	{

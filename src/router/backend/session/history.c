@@ -118,7 +118,7 @@ qdb_report_seen(void)
 {
 	QdbCommitEnd seen;
 
-	if (qdb_route_hello->epoch != 0 || !qdb_route_hello->version2 || !qdb_is_serving())
+	if (qdb_route_hello->epoch != 0 || !qdb_is_serving())
 		return;
 	if (RecoveryInProgress())
 		seen.lsn = GetCurrentReplayRecPtr(&seen.timeline);

@@ -51,7 +51,7 @@ typedef struct Entry
 	QdbActivity activity;
 	uint32		drain_number;	/* when its transaction began */
 	uint16		pins;			/* as its router knows them */
-	bool		can_carry;		/* its router and its route allow it */
+	bool		can_carry;		/* its route allows it */
 	bool		departed;		/* it has sent CARRY */
 } Entry;
 
@@ -146,7 +146,7 @@ qdb_register_routed_session(void)
 	own->moved = qdb_route_hello->resumes;
 	own->activity = QDB_ACTIVITY_IDLE;
 	own->pins = 0;
-	own->can_carry = qdb_route_hello->version2 && qdb_route_hello->epoch != 0;
+	own->can_carry = qdb_route_hello->epoch != 0;
 	own->departed = false;
 	for (QdbReasonKind kind = 0; kind < QDB_NUM_REASONS; kind++)
 		qdb_publish_reason(kind, NULL);

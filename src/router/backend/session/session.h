@@ -57,7 +57,7 @@ typedef enum QdbPhase
 {
 	QDB_PHASE_STARTUP,			/* the router is not yet admitted */
 	QDB_PHASE_LOGIN,			/* until the first ReadyForQuery */
-	QDB_PHASE_RESTORING,		/* the router is preparing statements that have no shape */
+	QDB_PHASE_RESTORING,		/* the state of a moved session is being applied */
 	QDB_PHASE_REPLAYING,		/* the router is sending the open transaction again */
 	QDB_PHASE_SERVING,
 	QDB_PHASE_LEAVING,			/* a carried session is about to send LEAVE */

@@ -106,7 +106,7 @@ replace_settings(QdbBytes settings)
 	StartTransactionCommand();
 	qdb_lift_transaction_timeout();
 	qdb_reset_settings();
-	(void) qdb_unpack_settings(settings, false);
+	qdb_unpack_settings(settings, false);
 	qdb_choose_read_level();
 	CommitTransactionCommand();
 }

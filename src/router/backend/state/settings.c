@@ -5,14 +5,14 @@
  *
  * An entry is three strings: name, value, and "context role".  Each setting is restored with the
  * privileges that it was set with, so a session gains no privileges by moving.  A setting that names a
- * role ends in "@" and its OID, which older releases ignore.
+ * role ends in "@" and its OID.
  *
  * Defaults come first, and have their source as a third number.  They are the values that RESET
  * returns to: those from ALTER ROLE and ALTER DATABASE as of the login, and those from the server's
  * configuration that change what a statement means.
  *
  * Other state that rarely changes follows the last entry, as lines of text (QdbExtraKind).  They contain no null
- * byte, so older releases ignore them.
+ * byte, which distinguishes them from an entry.
  *
  *-------------------------------------------------------------------------
  */
@@ -440,14 +440,13 @@ qdb_refuse_other_role(void)
 }
 
 /*
- * Returns false if there were no defaults.  A server running 0.2.0 sends none.  "reloaded" says that this server
- * has loaded its configuration while the session had no backend, so that its defaults replace the session's.
+ * "reloaded" says that this server has loaded its configuration while the session had no backend, so that its defaults
+ * replace the session's.
  */
-bool
+void
 qdb_unpack_settings(QdbBytes packed, bool reloaded)
 {
 	List	   *defaults = NIL;
-	bool		has_defaults = false;
 	Oid			default_role;
 	Entry	   *entry;
 
@@ -456,12 +455,10 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	default_role = unpack_extras(packed);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{
-		has_defaults = true;
 		if (!reloaded || entry->source >= PGC_S_GLOBAL || is_only_named(entry))
 			defaults = lappend(defaults, entry);
 	}
-	if (has_defaults)
-		restore_defaults(defaults);
+	restore_defaults(defaults);
 	if (OidIsValid(default_role) && default_role != qdb_default_role())
 		qdb_refuse_other_role();
 	for (; entry != NULL; entry = take_entry(&packed))
@@ -473,7 +470,6 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	}
 	list_free_deep(server_defaults);
 	server_defaults = NIL;
-	return has_defaults;
 }
 
 /*

@@ -39,7 +39,7 @@ extern void qdb_save_server_defaults(void);
 extern void qdb_pack_settings(StringInfo packed);
 extern uint64 qdb_hash_changed_settings(void);
 extern void qdb_reset_settings(void);
-extern bool qdb_unpack_settings(QdbBytes packed, bool reloaded);
+extern void qdb_unpack_settings(QdbBytes packed, bool reloaded);
 extern void qdb_report_parameters(void);
 extern void qdb_refuse_other_role(void);
 

@@ -100,7 +100,7 @@ read_result(StringInfo shape)
 }
 
 /* The statement is the given part of its source text, or all the rest if length is 0. */
-bool
+void
 qdb_send_shape(const CachedPlanSource *source, int location, int length)
 {
 	const char *text = source->query_string + location;
@@ -127,8 +127,9 @@ qdb_send_shape(const CachedPlanSource *source, int location, int length)
 	note.shape.length = shape.len;
 	if (shape.len <= QDB_NOTE_MAX_BYTES)
 		qdb_put_note(NULL, &note);
+	else
+		qdb_pin_long_statement();
 	pfree(shape.data);
-	return note.shape.length <= QDB_NOTE_MAX_BYTES;
 }
 
 static const char *

@@ -1,42 +1,29 @@
 /*-------------------------------------------------------------------------
  *
  * signature.c
- *		Preserve the parameter types and result type of a prepared statement when its session moves.
+ *		Preserve the parameter types and result type of the unnamed statement when its session moves.
  *
  * PostgreSQL resolves both once, and clients that use the binary format rely on that.  A new backend
  * would resolve them from the current table definitions.  So each backend sends the signature of a
  * statement when it is prepared, and the router passes it to the next backend.
  *
- * This serves the statements that are restored by a Parse message or PREPARE: the unnamed one, and those that
- * come from or go to release 0.4.0 or earlier.  The others have a shape (shape.c).
+ * Named statements are restored from their shape (shape.c).  Their signature is sent too, because a replay compares
+ * it with the original (qdb_is_compared_in_replay).
  *
  *-------------------------------------------------------------------------
  */
 #include "router/backend/statements/statements.h"
 
-#include "catalog/pg_type.h"
-#include "commands/prepare.h"
 #include "common/hashfn.h"
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
-#include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
 #include "server/executor.h"
-#include "utils/memutils.h"
 
-/* A statement that the router is about to prepare again. */
-typedef struct Expected
-{
-	char		name[NAMEDATALEN];
-	bool		known;
-	uint64		result_hash;
-	bool		changed;		/* its result type is different here */
-	int			ntypes;
-	Oid			types[FLEXIBLE_ARRAY_MEMBER];
-} Expected;
-
-/* In reverse order: the last one is being prepared. */
-static List *expected = NIL;
+/* The router is restoring the unnamed statement.  An empty statement has no signature. */
+static bool restores = false;
+static bool has_expected_hash;
+static uint64 expected_hash;
 
 /*
  * The same bytes can be a different statement under another client_encoding or
@@ -78,12 +65,6 @@ hash_result(const char *source, const Query *query)
 	return hash;
 }
 
-bool
-qdb_have_same_result(const char *source, const Query *a, const Query *b)
-{
-	return hash_result(source, a) == hash_result(source, b);
-}
-
 static void
 send_signature(const Oid *types, int ntypes, uint64 result_hash)
 {
@@ -95,19 +76,10 @@ send_signature(const Oid *types, int ntypes, uint64 result_hash)
 	for (int i = 0; i < ntypes; i++)
 		pq_sendint32(&signature, types[i]);
 	pq_sendint64(&signature, result_hash);
-	note.signature.bytes.data = (uint8 *) signature.data;
-	note.signature.bytes.length = signature.len;
+	note.signature.data = (uint8 *) signature.data;
+	note.signature.length = signature.len;
 	qdb_put_note(NULL, &note);
 	pfree(signature.data);
-}
-
-/* For statements that invalidate_result cannot handle, raises an error, which leaves them unprepared. */
-static void
-compare_result(Expected *statement, const Query *query, uint64 result_hash)
-{
-	statement->changed = statement->known && statement->result_hash != result_hash;
-	if (statement->changed && (statement->name[0] == '\0' || query->commandType == CMD_UTILITY))
-		ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("cached plan must not change result type")));
 }
 
 /* Called after analysis.  ntypes is negative unless the query is being prepared. */
@@ -116,114 +88,31 @@ qdb_take_signature(const char *source, const Query *query, const Oid *types, int
 {
 	if (ntypes < 0 || ntypes > PG_UINT16_MAX)
 		return;
-	if (expected != NIL)
-		compare_result(llast(expected), query, hash_result(source, query));
+	if (restores)
+	{
+		if (has_expected_hash && hash_result(source, query) != expected_hash)
+			ereport(ERROR, (errcode(ERRCODE_FEATURE_NOT_SUPPORTED), errmsg("cached plan must not change result type")));
+	}
 	else if (qdb_is_serving())
 		send_signature(types, ntypes, hash_result(source, query));
 }
 
-static Expected *
-make_expected(const char *name, QdbBytes signature)
-{
-	StringInfoData bytes = {.data = (char *) unconstify(uint8 *, signature.data),.len = signature.length};
-	int			ntypes = bytes.len > 0 ? pq_getmsgint(&bytes, 2) : 0;
-	Expected   *statement = MemoryContextAllocZero(TopMemoryContext, sizeof(Expected) + ntypes * sizeof(Oid));
-
-	strlcpy(statement->name, name, NAMEDATALEN);
-	statement->known = bytes.len > 0;
-	while (statement->ntypes < ntypes)
-		statement->types[statement->ntypes++] = pq_getmsgint(&bytes, 4);
-	if (statement->known)
-		statement->result_hash = pq_getmsgint64(&bytes);
-	return statement;
-}
-
+/* The router writes the parameter types into the Parse message itself. */
 void
 qdb_expect_unnamed(QdbBytes signature)
 {
-	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	StringInfoData bytes = {.data = (char *) unconstify(uint8 *, signature.data),.len = signature.length};
 
-	expected = lappend(expected, make_expected("", signature));
-	MemoryContextSwitchTo(context);
+	restores = true;
+	has_expected_hash = bytes.len > 0;
+	if (!has_expected_hash)
+		return;
+	(void) pq_getmsgbytes(&bytes, pq_getmsgint(&bytes, 2) * sizeof(Oid));
+	expected_hash = pq_getmsgint64(&bytes);
 }
 
 void
 qdb_forget_unnamed(void)
 {
-	list_free_deep(expected);
-	expected = NIL;
-}
-
-/* Reads the SIGNATURE notes for count statements. */
-void
-qdb_receive_signatures(uint32 count)
-{
-	Expected  **all = palloc(count * sizeof(Expected *));
-	MemoryContext context;
-
-	for (uint32 i = 0; i < count; i++)
-	{
-		QdbNote		note;
-
-		qdb_receive_note(QDB_NOTE_SIGNATURE, &note);
-		all[i] = make_expected(note.signature.name, note.signature.bytes);
-	}
-	context = MemoryContextSwitchTo(TopMemoryContext);
-	while (count > 0)
-		expected = lappend(expected, all[--count]);
-	MemoryContextSwitchTo(context);
-}
-
-/* The router writes the types into a Parse message itself, but cannot edit the text of a PREPARE. */
-void
-qdb_restore_parameter_types(PrepareStmt *prepare)
-{
-	const Expected *statement = expected != NIL ? llast(expected) : NULL;
-
-	if (statement == NULL || !statement->known)
-		return;
-	prepare->argtypes = NIL;
-	for (int i = 0; i < statement->ntypes; i++)
-		prepare->argtypes = lappend(prepare->argtypes, makeTypeNameFromOid(statement->types[i], -1));
-}
-
-/*
- * Gives the statement a result type that matches no query.  PostgreSQL then raises its own "cached
- * plan must not change result type", which drivers recognize.
- */
-static void
-invalidate_result(const char *name)
-{
-	const PreparedStatement *prepared = FetchPreparedStatement(name, false);
-	CachedPlanSource *source;
-	MemoryContext context;
-
-	if (prepared == NULL)
-		return;
-	source = prepared->plansource;
-	context = MemoryContextSwitchTo(source->context);
-	source->resultDesc = CreateTemplateTupleDesc(1);
-	TupleDescInitBuiltinEntry(source->resultDesc, 1, "", TEXTOID, -1, 0);
-	MemoryContextSwitchTo(context);
-	source->is_valid = false;
-}
-
-/*
- * Called at the end of each request that prepares a statement again.  The meaning of a literal can depend on
- * settings that the client makes with SET LOCAL.  So each statement is analyzed again when it is first used.
- */
-void
-qdb_finish_restored_statement(void)
-{
-	Expected   *statement;
-
-	if (expected == NIL)
-		return;
-	statement = llast(expected);
-	expected = list_delete_last(expected);
-	if (statement->changed)
-		invalidate_result(statement->name);
-	pfree(statement);
-	if (expected == NIL)
-		ResetPlanCache();
+	restores = false;
 }

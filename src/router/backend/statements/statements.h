@@ -14,10 +14,6 @@
 
 /* ---- signature.c ---- */
 extern void qdb_take_signature(const char *source, const Query *query, const Oid *types, int ntypes);
-extern void qdb_receive_signatures(uint32 count);
-extern void qdb_restore_parameter_types(PrepareStmt *prepare);
-extern void qdb_finish_restored_statement(void);
-extern bool qdb_have_same_result(const char *source, const Query *a, const Query *b);
 
 /* The next Parse is the router's, and restores the unnamed statement.  The second is called at its end. */
 extern void qdb_expect_unnamed(QdbBytes signature);
@@ -31,25 +27,22 @@ typedef struct QdbShaped
 	TimestampTz prepare_time;
 } QdbShaped;
 
-/* Returns false if the shape is too large for a note. */
-extern bool qdb_send_shape(const CachedPlanSource *source, int location, int length);
+/* Pins the session if the shape is too large for a note. */
+extern void qdb_send_shape(const CachedPlanSource *source, int location, int length);
 extern void qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *statement);
 
 /* ---- supply.c ---- */
-extern bool qdb_router_supplies;
 extern bool qdb_router_confirms;
 
 /* Returns when the router has processed all notes that were sent, unless it is too old to say so. */
 extern void qdb_await_router(void);
 
-extern void qdb_receive_supply(uint32 nprepared);
+extern void qdb_receive_supply(uint32 nshapeless);
 
 /* For a session with the route auto, which gets items from its login on.  Errors in take_turn are FATAL. */
 extern void qdb_expect_turns(void (*take_turn) (QdbBytes note));
 extern void qdb_renew_supply(bool drops, bool lacks);
 
-/* Would the next move have to prepare some statements at once, which can fail? */
-extern bool qdb_move_prepares_statements(void);
 extern void qdb_report_client_check(void);
 extern bool qdb_belongs_to_supply(char type, QdbBytes body);
 extern void qdb_supply_for_query(const Query *query);

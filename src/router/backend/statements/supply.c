@@ -50,12 +50,10 @@ typedef struct Work
 	bool		quiet;
 } Work;
 
-bool		qdb_router_supplies = false;
 bool		qdb_router_confirms = false;
 
 static bool active = false;		/* something follows each Close */
 static bool incomplete = false; /* the router may have statements that we lack */
-static bool has_shapeless = false;
 static bool quiet = false;		/* a statement is being parsed again */
 static bool checks_client = false;	/* as last reported */
 static size_t asking_cost = 0;
@@ -231,26 +229,24 @@ qdb_await_router(void)
 
 /* ---- the move ---- */
 
-/* Called after RESTORE, which has announced this many statements for immediate preparation. */
+/* Called after RESTORE.  A router of release 0.5.0 moves a session even if some statements have no shape. */
 void
-qdb_receive_supply(uint32 nprepared)
+qdb_receive_supply(uint32 nshapeless)
 {
 	StringInfoData message;
 
-	has_shapeless = nprepared > 0;
-	if (!qdb_router_supplies)
-		return;
+	if (nshapeless > 0)
+		ereport(FATAL,
+				(errcode(ERRCODE_CONNECTION_FAILURE),
+				 errmsg("could not restore a prepared statement of the session"),
+				 errdetail("The statement is too long, or was prepared on a server with a release before %s.",
+						   QDB_OLDEST_RELEASE),
+				 errhint("Reconnect to start a new session.")));
 	initStringInfo(&message);
 	if (read_message(&message) != QDB_SUPPLY)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 	incomplete = decode_item(&message).kind == QDB_SUPPLY_MORE;
 	active = true;
-}
-
-bool
-qdb_move_prepares_statements(void)
-{
-	return !qdb_router_supplies || has_shapeless;
 }
 
 /* Called when the move is complete, and at the end of each request.  See qdb_withholds_eof(). */
@@ -340,9 +336,8 @@ qdb_belongs_to_supply(char type, QdbBytes body)
 		return quiet && strcmp(qdb_error_field(body, 'R'), "quickdie") != 0;
 	if (type == QDB_MSG_CLOSE_COMPLETE)
 		return active && receive_after_close();
-	if (type == QDB_MSG_PARSE_COMPLETE && qdb_router_supplies && qdb_is_serving() &&
-		(parsed = qdb_parsed_statement()) != NULL)
-		has_shapeless |= !qdb_send_shape(parsed, 0, 0);
+	if (type == QDB_MSG_PARSE_COMPLETE && qdb_is_serving() && (parsed = qdb_parsed_statement()) != NULL)
+		qdb_send_shape(parsed, 0, 0);
 	return false;
 }
 
@@ -387,13 +382,13 @@ qdb_supply_before_utility(const Node *node)
 void
 qdb_supply_after_utility(NodeTag kind, const PlannedStmt *pstmt)
 {
-	if (kind == T_PrepareStmt && qdb_router_supplies && qdb_is_serving())
+	if (kind == T_PrepareStmt && qdb_is_serving())
 	{
 		const PreparedStatement *prepared = FetchPreparedStatement(((PrepareStmt *) pstmt->utilityStmt)->name, true);
 
-		has_shapeless |= !qdb_send_shape(prepared->plansource, Max(pstmt->stmt_location, 0), pstmt->stmt_len);
+		qdb_send_shape(prepared->plansource, Max(pstmt->stmt_location, 0), pstmt->stmt_len);
 	}
 	else if ((kind == T_DeallocateStmt && ((DeallocateStmt *) pstmt->utilityStmt)->name == NULL) ||
 			 (kind == T_DiscardStmt && ((DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL))
-		incomplete = has_shapeless = false;
+		incomplete = false;
 }

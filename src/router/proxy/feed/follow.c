@@ -306,7 +306,7 @@ qdb_follow_event(QdbSocket *socket)
 	return adopted;
 }
 
-/* A member of version 0.2.0 has no feed, and keeps the status that the coordinator last published. */
+/* Until its first message, a member keeps the status that was last published, so that its sessions continue. */
 static void
 follow_member(const QdbMember *member, QdbMemberRoute *route)
 {

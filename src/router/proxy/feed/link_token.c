@@ -37,7 +37,7 @@ qdb_continue_token_handshake(QdbSocket *socket, const char *alpn, const char **w
 			return false;
 		if (socket->in.length != 1 || socket->in.data[0] != QDB_TOKEN_KNOWN)
 			*why = socket->in.data[0] == QDB_TOKEN_UNKNOWN ? qdb_token_refused :
-				"The server does not support links. It may be running an older version of QuantaDB.";
+				"The server does not support links. It needs QuantaDB " QDB_OLDEST_RELEASE " or later.";
 		else if (!qdb_hash_secret(qdb_cluster_link->token_secret, key) || (ssl = qdb_tls_with_pass(key, false)) == NULL)
 			*why = "The router could not start a TLS session.";
 		else

@@ -203,7 +203,7 @@ qdb_answer_hold(const QdbFeedHold *answer)
 	send_hold(&successor, answer);
 }
 
-/* A router of release 0.4.0 or before does not answer.  Its clients could not wake the cluster. */
+/* The clients of a router that does not answer, for example because it hangs, could not wake the cluster. */
 QdbRouterObstacle
 qdb_obstacle_of_predecessors(bool *granted)
 {

@@ -176,13 +176,10 @@ const char *
 qdb_continue_link_auth(QdbLink *link)
 {
 	QdbSocket  *socket = &link->socket;
-	const uint8 *protocol;
-	unsigned int length = 0;
 	const char *why;
 
 	if (qdb_cluster_link != NULL)
 	{
-		link->version2 = true;
 		if (qdb_continue_token_handshake(socket, NULL, &why))
 			link->stage = QDB_LINK_EARLY;
 		return why;
@@ -193,11 +190,8 @@ qdb_continue_link_auth(QdbLink *link)
 		if (socket->in.length < sizeof(link->nonce) + QDB_MAC_SIZE)
 			return NULL;
 	}
-	else if (qdb_socket_handshake(socket))
-		SSL_get0_alpn_selected(socket->ssl, &protocol, &length);
-	else
+	else if (!qdb_socket_handshake(socket))
 		return NULL;
-	link->version2 = link->uses_pass || length > 0;
 	if ((why = link->uses_pass ? verify_pass(link) : verify_certificate(link)) == NULL)
 		link->stage = QDB_LINK_EARLY;
 	return why;

@@ -52,7 +52,7 @@ qdb_close_link(QdbSession *session)
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
-	link->asked = link->version3 = link->splits = link->rests = false;
+	link->asked = link->rests = false;
 	qdb_end_supply(link);
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->search.tries, MAX_RETRY_US);
 }

@@ -56,7 +56,7 @@ retire(ReadyLink *ready)
 	dlist_push_tail(&retired, &ready->node);
 }
 
-/* A server of an older release refuses every attempt. */
+/* A server that accepts no sessions refuses every attempt. */
 static void
 give_up(ReadyLink *ready)
 {
@@ -182,7 +182,6 @@ qdb_take_ready_link(QdbSession *session)
 		{
 			qdb_socket_watch(&ready->link.socket, false);
 			ready->link.epoch = link->epoch;
-			ready->link.announced = link->announced;
 			*link = ready->link;
 			link->socket.owner = session;
 			ready->link.socket = (QdbSocket) {.fd = -1,.owner = &retired};

@@ -140,7 +140,7 @@ start_handshake(QdbSession *session)
 		qdb_close_link(session);
 	}
 	else if (socket->in.length != 1 || socket->in.data[0] != QDB_NOTE)
-		qdb_fail_link(session, "The server did not accept the router's connection. It may be running an older version of QuantaDB.");
+		qdb_fail_link(session, "The server did not accept the router's connection.");
 	else
 	{
 		session->link.starts_until_us = qdb_router_now_us + START_US;
@@ -202,7 +202,7 @@ send_hello(QdbSession *session)
 	hello->server_certificate = pack_certificate(tls != NULL ? SSL_get_certificate(tls) : NULL);
 	hello->client_certificate = pack_certificate(tls != NULL && qdb_cluster_link == NULL ? SSL_get0_peer_certificate(tls) : NULL);
 	qdb_buffer_add(&parameters, session->parameters.data, session->parameters.length);
-	qdb_buffer_add(&parameters, QDB_ROUTE_VERSION3, sizeof(QDB_ROUTE_VERSION3));
+	qdb_buffer_add(&parameters, QDB_ROUTE_OFFERS, sizeof(QDB_ROUTE_OFFERS));
 	qdb_buffer_add(&parameters, QDB_FEATURE_SUPPLY, 1);
 	qdb_buffer_add(&parameters, QDB_FEATURE_CONFIRM, 1);
 	if (session->split != NULL)
@@ -215,7 +215,6 @@ send_hello(QdbSession *session)
 	hello->committed = session->state.committed;
 	if (!session->read_only)
 		hello->doubt = session->relay.doubt;
-	hello->version2 = link->version2;
 	pack_chain(tls, &chain);
 	hello->client_chain = qdb_buffer_bytes(&chain);
 	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
@@ -267,26 +266,17 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	else if (note.kind == QDB_NOTE_SUPPLY)
 		link->supply.accepted = true;
 	else if (note.kind == QDB_NOTE_DATABASE)
-	{
-		link->version3 = true;
 		link->database = note.database;
-	}
 	else if (note.kind == QDB_NOTE_POSITION)
 	{
-		link->splits = link->supply.active = true;
+		link->supply.active = true;
 		qdb_take_position_note(session, note.position);
 	}
-	else if (qdb_is_away(session) && !link->splits)
-		qdb_fail_link(session, "The replica runs an older version of QuantaDB.");
-	else if (!link->version3 && session->departure.note.length > 0 && session->read_only &&
-			 qdb_router_state.routes[Max(qdb_member_slot(link->member), 0)].replica)
-		qdb_fail_link(session, "The replica runs an older version of QuantaDB.");
-	else if (qdb_check_database(session))
+	else if (qdb_check_backend(session))
 	{
 		link->stage = QDB_LINK_UP;
 		link->suspect = true;
 		session->queue.admitted = false;
-		link->announced = false;
 		link->requests_done = 0;
 		link->position = note.welcome.position;
 		if (!qdb_is_away(session))
@@ -295,10 +285,6 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		/* The previous backend may have been lost during its wait for commits. */
 		if (session->split != NULL)
 			session->split->shown = (QdbCommitEnd) {0};
-
-		/* An older primary reports no positions, so no replica can be known to have its commits. */
-		if (session->split != NULL && !link->splits)
-			qdb_take_position_note(session, (QdbCommitEnd) {0});
 		session->search.tries = 0;
 		if (session->stage == QDB_CLIENT_SERVED)
 			qdb_resume_session(session, note.welcome.outcome, note.welcome.answer);

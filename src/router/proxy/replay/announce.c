@@ -66,9 +66,8 @@ qdb_announce_transactions(QdbSession *session)
 	QdbNote		note = {.kind = QDB_NOTE_ANNOUNCE,.announcement = census};
 	QdbBuffer  *out = &link->socket.out;
 	uint32		start = out->length;
-	bool		was_refused = link->announced;
 
-	link->announced = link->queued = false;
+	link->queued = false;
 	if (link->epoch != census.epoch || census.nreads + census.nwrites + census.ninterrupted == 0)
 		return;
 	note.announcement.own = session->transcript.counted;
@@ -78,11 +77,8 @@ qdb_announce_transactions(QdbSession *session)
 	link->queued = session->transcript.request_counted;
 	session->transcript.counted = QDB_REPLAY_NONE;
 	session->transcript.request_counted = false;
-
-	/* A server of release 0.3.0 closes the link, so try the next one without. */
-	if (note.announcement.own == QDB_REPLAY_NONE && !link->queued && (was_refused || qdb_router_now_us > census_us + REPEAT_US))
+	if (note.announcement.own == QDB_REPLAY_NONE && !link->queued && qdb_router_now_us > census_us + REPEAT_US)
 		return;
 	qdb_buffer_add_note(out, &note);
 	out->data[start] = QDB_EARLY_NOTE;
-	link->announced = true;
 }

@@ -227,23 +227,17 @@ send_session_state(QdbSession *session, bool report)
 {
 	QdbNote		note = {.kind = QDB_NOTE_RESTORE};
 	QdbBuffer  *out = &session->link.socket.out;
-	List	   *statements;
 
-	if (!session->link.version2)
-		qdb_drop_transcript(session);
-	statements = qdb_begin_supply(session);
 	note.restore.report = report;
 	note.restore.status = session->state.status;
 	note.restore.settings = qdb_buffer_bytes(&session->state.settings);
-	note.restore.nstatements = list_length(statements);
 	note.restore.nreplayed = session->transcript.nrequests;
 	note.restore.resends = session->link.queued && session->relay.interrupted && !session->relay.abandoned;
 	qdb_send_carry(session);
 	qdb_send_parting(session);
 	qdb_buffer_add_note(out, &note);
-	qdb_prepare_statements(&session->link, statements);
+	qdb_begin_supply(session);
 	qdb_send_transcript(session);
-	list_free(statements);
 }
 
 /* Called when the new backend has sent WELCOME and is waiting for the session's state. */
@@ -261,8 +255,6 @@ qdb_resume_session(QdbSession *session, QdbOutcome outcome, QdbBytes answer)
 	}
 	if (!qdb_end_release(session))
 		return;
-	if (!session->link.version2)
-		qdb_drop_carry(session);
 	if (session->relay.doubt.link.id != 0)
 	{
 		/*
@@ -321,18 +313,18 @@ qdb_refuse_move(QdbSession *session, QdbBytes error)
 
 /* Called at WELCOME.  Returns false if the session cannot continue with this backend. */
 bool
-qdb_check_database(QdbSession *session)
+qdb_check_backend(QdbSession *session)
 {
 	const QdbLink *link = &session->link;
 
-	if (link->version3 && session->state.database == 0)
+	if (!link->supply.accepted)
+		refuse_move(session, "08004", "the server runs a release of QuantaDB before " QDB_OLDEST_RELEASE,
+					"Install release " QDB_OLDEST_RELEASE " on all members of its cluster.");
+	else if (session->state.database == 0)
 		session->state.database = link->database;
-	if (link->version3 && session->state.database != link->database)
+	else if (session->state.database != link->database)
 		refuse_move(session, "3D000", "the database of the session has been dropped or renamed",
 					"Another database has its name now.");
-	else if (!link->version3 && session->departure.note.length > 0)
-		refuse_move(session, "08006", "could not continue the released session on this server",
-					"The server runs an older version of QuantaDB.");
 	return link->stage != QDB_LINK_NONE;
 }
 

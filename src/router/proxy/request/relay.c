@@ -276,7 +276,7 @@ handle_note(QdbSession *session, QdbBytes body)
 				session->split->has_written = true;
 			break;
 		case QDB_NOTE_SIGNATURE:
-			qdb_statement_analyzed(&session->statements, note.signature.bytes);
+			qdb_statement_analyzed(&session->statements, note.signature);
 			break;
 		case QDB_NOTE_SHAPE:
 			qdb_statement_shaped(&session->statements, note.shape);

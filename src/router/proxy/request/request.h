@@ -30,7 +30,7 @@ extern void qdb_cancel_held_request(QdbSession *session);
 extern void qdb_expire_carry(QdbSession *session);
 extern void qdb_give_up_waiting(QdbSession *session);
 extern void qdb_give_up_queue(QdbSession *session);
-extern bool qdb_check_database(QdbSession *session);
+extern bool qdb_check_backend(QdbSession *session);
 extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 /* ---- replica.c: for sessions with the route auto ---- */

@@ -106,7 +106,7 @@ classify_established(const QdbSession *session)
 	const QdbDeparture *departure = &session->departure;
 
 	if ((session->state.pins & ~QDB_PIN_DISTRIBUTED) != 0 || session->statements.overflowed ||
-		!session->link.version3 || departure->stays_until_us > qdb_router_now_us)
+		qdb_cluster_link != NULL || departure->stays_until_us > qdb_router_now_us)
 		return BIT(QDB_CLASS_PINNED);
 	if (!is_idle(session))
 		return 0;

@@ -67,8 +67,8 @@ typedef enum QdbSupplyStage
 /* Which prepared statements the backend of a link has been given; see supply.c. */
 typedef struct QdbSupply
 {
-	bool		accepted;		/* the backend supports QDB_FEATURE_SUPPLY */
-	bool		active;			/* and the session has moved to it */
+	bool		accepted;		/* the note SUPPLY has come */
+	bool		active;			/* the session has moved to this backend, or has the route auto */
 	bool		incomplete;		/* it may lack named statements */
 	bool		has_all;		/* all of those were sent in this round */
 	bool		has_unnamed;	/* that one was sent or replaced */
@@ -95,17 +95,13 @@ typedef struct QdbLink
 									 * server, unless it is up */
 	uint64		requests_done;	/* number of completed requests */
 	uint64		position;
-	bool		version2;		/* the backend supports version 2 notes */
-	bool		version3;
 	bool		asked;			/* the next ReadyForQuery answers our own Sync;
 								 * see parting.c */
 	bool		suspect;		/* the next tick must check its server */
 	bool		refused;		/* the server rejected this session for good */
-	uint32		database;		/* OID; known only with version 3 */
-	bool		announced;		/* ANNOUNCE was sent, and WELCOME has not come */
+	uint32		database;		/* OID; 0 on a cluster link */
 	bool		queued;			/* ANNOUNCE has placed the request in the
 								 * queue */
-	bool		splits;			/* the backend has accepted QDB_FEATURE_SPLIT */
 	bool		rests;			/* it needs a TURN note before its next request */
 	bool		uses_pass;		/* instead of certificates; see auth.c */
 	uint64		server_serial;
@@ -120,7 +116,6 @@ typedef struct QdbStatementSet
 	struct QdbStatement *unnamed;
 	struct RBTree *named;		/* NULL if there are none */
 	uint32		nnamed;
-	uint32		nshapeless;		/* how many of those have no shape */
 } QdbStatementSet;
 
 /* The prepared statements of a session. */

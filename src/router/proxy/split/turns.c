@@ -191,7 +191,7 @@ knows_floor(const QdbSession *session)
 {
 	if (qdb_is_away(session))
 		return !session->split->looks || qdb_has_reached(session->split->floor, qdb_router_floor.position);
-	return !session->link.splits || qdb_has_reached(session->split->shown, qdb_router_floor.shown);
+	return qdb_has_reached(session->split->shown, qdb_router_floor.shown);
 }
 
 void

@@ -85,7 +85,6 @@ add_to_set(QdbStatementSet *set, QdbStatement *statement)
 		set->named = rbt_create(sizeof(TreeNode), compare_names, refuse_duplicate, allocate_node, free_node, NULL);
 	(void) rbt_insert(set->named, &node.node, &is_new);
 	set->nnamed++;
-	set->nshapeless += statement->shape.length == 0;
 }
 
 /* Returns NULL if the set has no such statement. */
@@ -104,7 +103,6 @@ take_from_set(QdbStatementSet *set, const char *name)
 		return NULL;
 	statement = node->statement;
 	rbt_delete(set->named, &node->node);
-	set->nshapeless -= statement->shape.length == 0;
 	if (--set->nnamed == 0)
 	{
 		pfree(set->named);
@@ -143,8 +141,7 @@ append_set(List *list, const QdbStatementSet *set, uint64 newest)
 static size_t
 size_of(const QdbStatement *statement)
 {
-	return sizeof(QdbStatement) + sizeof(TreeNode) + statement->length + statement->signature.length +
-		statement->shape.length;
+	return sizeof(QdbStatement) + sizeof(TreeNode) + statement->length + statement->shape.length;
 }
 
 static QdbStatement *
@@ -165,8 +162,10 @@ add(QdbStatements *all, List **list, QdbStatementOp operation, const char *name,
 }
 
 static void
-replace_bytes(QdbStatements *all, QdbBytes *kept, QdbBytes with)
+replace_shape(QdbStatements *all, QdbStatement *statement, QdbBytes with)
 {
+	QdbBytes   *kept = &statement->shape;
+
 	all->bytes -= kept->length;
 	if (kept->length > 0)
 		pfree(unconstify(uint8 *, kept->data));
@@ -178,8 +177,7 @@ replace_bytes(QdbStatements *all, QdbBytes *kept, QdbBytes with)
 static void
 forget(QdbStatements *all, QdbStatement *statement)
 {
-	replace_bytes(all, &statement->signature, nothing);
-	replace_bytes(all, &statement->shape, nothing);
+	replace_shape(all, statement, nothing);
 	all->bytes -= size_of(statement);
 	pfree(statement);
 }
@@ -204,18 +202,6 @@ qdb_forget_statement_notes(QdbStatements *all)
 {
 	qdb_buffer_clear(&all->signature);
 	qdb_buffer_clear(&all->shape);
-}
-
-/* Attaches the signature and the shape that the server sent last to this statement. */
-static void
-take_notes(QdbStatements *all, QdbStatement *statement)
-{
-	if (prepares(statement))
-	{
-		replace_bytes(all, &statement->signature, qdb_buffer_bytes(&all->signature));
-		replace_bytes(all, &statement->shape, qdb_buffer_bytes(&all->shape));
-	}
-	qdb_forget_statement_notes(all);
 }
 
 /* Forgets the changes of the current request, and the known statements from this serial on. */
@@ -255,6 +241,20 @@ check_size(QdbStatements *all)
 }
 
 /* ---- the changes of a request ---- */
+
+/* Attaches what the server sent last to this statement.  A shape is missing if it was too large for a note. */
+static void
+take_notes(QdbStatements *all, QdbStatement *statement)
+{
+	bool		is_named = statement->name[0] != '\0';
+
+	if (prepares(statement))
+		replace_shape(all, statement, qdb_buffer_bytes(is_named ? &all->shape : &all->signature));
+	qdb_forget_statement_notes(all);
+	if (prepares(statement) && is_named && statement->shape.length == 0)
+		stop_storing(all);
+	check_size(all);
+}
 
 /*
  * Records that the unnamed statement is replaced by one that is not stored.  A batch can do this any
@@ -326,7 +326,6 @@ qdb_statement_confirmed(QdbStatements *all)
 		all->changes = lappend(all->changes, list_nth(all->asked, all->nconfirmed++));
 		all->nrepeated = 0;
 		take_notes(all, llast(all->changes));
-		check_size(all);
 	}
 	qdb_forget_statement_notes(all);
 }
@@ -352,7 +351,6 @@ qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text)
 		return;
 	}
 	take_notes(all, add(all, &all->changes, operation, name, text));
-	check_size(all);
 }
 
 /* Discards the changes of the current request.  Entries that are also in "asked" remain in that list. */

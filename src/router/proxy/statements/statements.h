@@ -29,8 +29,7 @@ typedef struct QdbStatement
 	uint64		serial;			/* orders the statements of a session */
 	uint64		supplied;		/* the last round in which it was sent; see
 								 * supply.c */
-	QdbBytes	signature;		/* empty if the server has sent none */
-	QdbBytes	shape;			/* likewise */
+	QdbBytes	shape;			/* for the unnamed one, its signature, which may be empty */
 	uint32		first_word;		/* its offset in the body of a Parse message */
 	uint32		length;
 	uint8		body[FLEXIBLE_ARRAY_MEMBER];	/* body of the message that
@@ -65,8 +64,7 @@ extern List *qdb_list_statements(const QdbStatements *all, uint64 newest);
 extern uint64 qdb_bequeath_statements(QdbStatements *all);
 
 /* ---- supply.c ---- */
-extern List *qdb_begin_supply(QdbSession *session);
-extern void qdb_prepare_statements(QdbLink *link, const List *statements);
+extern void qdb_begin_supply(QdbSession *session);
 extern void qdb_send_supplied_transcript(QdbSession *session);
 extern void qdb_send_supplied_request(QdbSession *session);
 

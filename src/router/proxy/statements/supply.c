@@ -10,9 +10,6 @@
  * After an error, PostgreSQL discards messages until the next Sync, ours included.  So a failed request begins a
  * new round, in which each statement is sent again at its first use.  The backend ignores what it has had before.
  *
- * A statement without a shape, and any statement for a backend of release 0.4.0 or earlier, is prepared
- * during the move instead.
- *
  *-------------------------------------------------------------------------
  */
 #include "router/proxy/statements/statements.h"
@@ -40,12 +37,12 @@ begin_round(QdbSession *session)
 }
 
 static bool
-has_shape(const QdbStatement *statement)
+is_named(const QdbStatement *statement)
 {
-	return statement->name[0] != '\0' && statement->shape.length > 0;
+	return statement->name[0] != '\0';
 }
 
-/* Appends the client's Parse message, with the parameter types that its first server resolved. */
+/* Appends the Parse message of the unnamed statement, with the parameter types that its first server resolved. */
 static void
 add_parse(const QdbStatement *statement, QdbBuffer *out)
 {
@@ -55,9 +52,9 @@ add_parse(const QdbStatement *statement, QdbBuffer *out)
 	(void) qdb_take_string(&types);
 	(void) qdb_take_string(&types);
 	head = statement->length - types.length;
-	if (statement->signature.length > 0)
+	if (statement->shape.length > 0)
 	{
-		types = statement->signature;
+		types = statement->shape;
 		types.length -= QDB_RESULT_HASH_SIZE;
 	}
 	qdb_buffer_add(out, "P", 1);
@@ -89,7 +86,7 @@ add_item(QdbLink *link, char type, char kind, const QdbStatement *statement)
 
 	if (statement != NULL)
 	{
-		shape = kind == QDB_SUPPLY_UNNAMED ? statement->signature : statement->shape;
+		shape = statement->shape;
 		body.data = statement->body;
 		body.length = kind == QDB_SUPPLY_UNNAMED ? 0 : statement->length;
 	}
@@ -108,7 +105,7 @@ send_ahead(QdbLink *link, char kind, const QdbStatement *statement)
 static void
 offer(QdbLink *link, QdbStatement *statement)
 {
-	if (!has_shape(statement) || statement->supplied == link->supply.round)
+	if (!is_named(statement) || statement->supplied == link->supply.round)
 		return;
 	statement->supplied = link->supply.round;
 	send_ahead(link, (char) statement->operation, statement);
@@ -221,11 +218,8 @@ qdb_send_supplied_transcript(QdbSession *session)
 	QdbMessage	note;
 	QdbMessage	message;
 
-	if (!session->link.supply.active || !qdb_peek_message(requests, &note))
-	{
-		qdb_buffer_add(&session->link.socket.out, requests.data, requests.length);
+	if (!qdb_peek_message(requests, &note))
 		return;
-	}
 	qdb_buffer_add(&session->link.socket.out, requests.data, note.size);
 	requests.data += note.size;
 	requests.length -= note.size;
@@ -255,7 +249,7 @@ qdb_take_want_note(QdbSession *session, const char *name)
 {
 	QdbSupply  *supply = &session->link.supply;
 
-	if (!supply->accepted || supply->stage != QDB_SUPPLY_IDLE)
+	if (supply->stage != QDB_SUPPLY_IDLE)
 		qdb_refuse_session(session, "08P01", "router received an invalid message from the server", NULL, NULL);
 	else if (session->relay.half_closed || (!session->relay.dropping && session->client.rest > UNREAD_BYTES))
 		qdb_refuse_session(session, "08006", strcmp(name, QDB_WANT_NOTHING) == 0 ?
@@ -292,7 +286,7 @@ qdb_answer_want(QdbSession *session)
 	for (int i = 0; i < list_length(statements); i++)
 	{
 		one = list_nth(statements, i);
-		if (has_shape(one))
+		if (is_named(one))
 			add_item(link, QDB_SUPPLY, (char) one->operation, one);
 	}
 	add_item(link, QDB_SUPPLY, supply->incomplete ? QDB_SUPPLY_MORE : QDB_SUPPLY_NO_MORE, NULL);
@@ -366,69 +360,16 @@ qdb_supply_turn(QdbLink *link, const QdbTurn *turn)
 
 /* ---- the move ---- */
 
-/*
- * Returns the statements that the move must prepare.  The Query of a PREPARE would destroy the unnamed statement,
- * so those come first.  The caller frees the list, but not its elements.
- */
-List *
+/* Follows RESTORE. */
+void
 qdb_begin_supply(QdbSession *session)
 {
 	QdbStatements *all = &session->statements;
 	QdbSupply  *supply = &session->link.supply;
-	List	   *statements;
-	List	   *prepares = NIL;
-	List	   *parses = NIL;
 
 	supply->newest = qdb_bequeath_statements(all);
-	supply->active = supply->accepted;
-	supply->incomplete = supply->active && all->known.nnamed + all->displaced.nnamed > 0;
+	supply->active = true;
+	supply->incomplete = all->known.nnamed + all->displaced.nnamed > 0;
 	begin_round(session);
-	if (supply->active && all->known.nshapeless + all->displaced.nshapeless == 0)
-		return NIL;
-	statements = qdb_list_statements(all, supply->newest);
-	for (int i = 0; i < list_length(statements); i++)
-	{
-		QdbStatement *statement = list_nth(statements, i);
-
-		if (supply->active && (has_shape(statement) || statement->name[0] == '\0'))
-			continue;
-		if (statement->operation == QDB_OP_PREPARE)
-			prepares = lappend(prepares, statement);
-		else
-			parses = lappend(parses, statement);
-	}
-	prepares = list_concat(prepares, parses);
-	list_free(parses);
-	list_free(statements);
-	return prepares;
-}
-
-/* Follows RESTORE.  Each statement gets a request of its own, so that one failure does not affect the others. */
-void
-qdb_prepare_statements(QdbLink *link, const List *statements)
-{
-	QdbBuffer  *out = &link->socket.out;
-
-	if (link->supply.active)
-		add_item(link, QDB_SUPPLY, link->supply.incomplete ? QDB_SUPPLY_MORE : QDB_SUPPLY_NO_MORE, NULL);
-	for (int i = 0; link->version2 && i < list_length(statements); i++)
-	{
-		const QdbStatement *statement = list_nth(statements, i);
-		QdbNote		note = {.kind = QDB_NOTE_SIGNATURE,.signature.bytes = statement->signature};
-
-		strlcpy(note.signature.name, statement->name, sizeof(note.signature.name));
-		qdb_buffer_add_note(out, &note);
-	}
-	for (int i = 0; i < list_length(statements); i++)
-	{
-		const QdbStatement *statement = list_nth(statements, i);
-
-		if (statement->operation == QDB_OP_PARSE)
-		{
-			add_parse(statement, out);
-			qdb_buffer_add_message(out, QDB_MSG_SYNC, NULL, 0);
-		}
-		else
-			qdb_buffer_add_message(out, QDB_MSG_QUERY, statement->body, statement->length);
-	}
+	add_item(&session->link, QDB_SUPPLY, supply->incomplete ? QDB_SUPPLY_MORE : QDB_SUPPLY_NO_MORE, NULL);
 }
