@@ -24,6 +24,7 @@
 #include "miscadmin.h"
 #include "utils/memutils.h"
 
+#include "base/hosts.h"
 #include "base/monitor/kept_report.h"
 #include "base/router_feed.h"
 #include "net/tls.h"
@@ -67,21 +68,29 @@ cluster_id(void)
 	return qdb_router_state.state.cluster_id[0] != '\0' ? qdb_router_state.state.cluster_id : own_cluster;
 }
 
-/* Returns a new socket that is bound or connected to this member's address, or -1. */
-static int
-open_socket(bool listens)
+static struct sockaddr_storage
+meeting_address(void)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
-	int			fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	int			saved_errno;
+	struct sockaddr_storage stored = {0};
 
-	if (fd < 0)
-		return -1;
 	snprintf(address.sun_path + 1, sizeof(address.sun_path) - 1, "quantadb.%s." UINT64_FORMAT "." UINT64_FORMAT,
 			 cluster_id(), qdb_router_state.self,
 			 hash_bytes_extended((const unsigned char *) DataDir, strlen(DataDir), 0));
-	if (listens ? bind(fd, (struct sockaddr *) &address, sizeof(address)) == 0 && listen(fd, MAX_PREDECESSORS) == 0 :
-		connect(fd, (struct sockaddr *) &address, sizeof(address)) == 0)
+	memcpy(&stored, &address, sizeof(address));
+	return stored;
+}
+
+/* Returns -1 on failure, and sets errno. */
+static int
+open_listener(void)
+{
+	struct sockaddr_storage address = meeting_address();
+	int			fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int			saved_errno;
+
+	if (fd < 0 ||
+		(bind(fd, (struct sockaddr *) &address, qdb_address_size(&address)) == 0 && listen(fd, MAX_PREDECESSORS) == 0))
 		return fd;
 	saved_errno = errno;
 	close(fd);
@@ -89,22 +98,26 @@ open_socket(bool listens)
 	return -1;
 }
 
-/* Takes ownership of fd. */
 static bool
-open_if_same_user(QdbSocket *socket, int fd)
+is_same_user(int fd)
 {
 	struct ucred peer;
 	socklen_t	length = sizeof(peer);
 
+	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 && peer.uid == geteuid();
+}
+
+static bool
+accept_same_user(QdbSocket *socket)
+{
+	int			fd = accept4(listener.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
 	if (fd < 0)
 		return false;
-	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) != 0 || peer.uid != geteuid())
-	{
-		close(fd);
-		return false;
-	}
 	qdb_socket_open(socket, fd, NULL);
-	return true;
+	if (!is_same_user(fd))
+		qdb_socket_close(socket);
+	return socket->fd >= 0;
 }
 
 static void
@@ -133,7 +146,7 @@ listen_for_predecessors(void)
 {
 	static bool complained = false;
 
-	if (listener.fd < 0 && (listener.fd = open_socket(true)) < 0 && !complained)
+	if (listener.fd < 0 && (listener.fd = open_listener()) < 0 && !complained)
 	{
 		ereport(LOG, (errmsg("[router] could not listen for routers of earlier server processes: %m"),
 					  errdetail("Their sessions will end after quantadb.router_linger.")));
@@ -258,7 +271,7 @@ accept_predecessor(void)
 
 	while (i < npredecessors && predecessors[i].fd >= 0)
 		i++;
-	if (i < MAX_PREDECESSORS && open_if_same_user(&predecessors[i], accept4(listener.fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)))
+	if (i < MAX_PREDECESSORS && accept_same_user(&predecessors[i]))
 	{
 		npredecessors = Max(npredecessors, i + 1);
 		hold_answers[i] = (HoldAnswer) {.asked_us = qdb_router_now_us};
@@ -328,10 +341,14 @@ qdb_follow_successor(void)
 {
 	if (successor.fd < 0)
 	{
+		struct sockaddr_storage address = meeting_address();
+
 		successor_is_current = false;
 		qdb_steps->obey_hold(&(QdbFeedHold) {0});
-		if (open_if_same_user(&successor, open_socket(false)))
+		if (qdb_socket_connect(&successor, &address, NULL) && is_same_user(successor.fd))
 			ereport(LOG, (errmsg("[router] router of an earlier server process (PID %d) continues to serve its sessions", MyProcPid)));
+		else
+			qdb_socket_close(&successor);
 		send_floor(&successor);
 	}
 	if (successor.fd >= 0)

@@ -18,7 +18,7 @@
 #include "port/pg_bswap.h"
 #include "utils/guc.h"
 
-#include "base/hosts.h"
+#include "base/connect.h"
 
 #define CHUNK_BYTES		(64 * 1024)
 #define MAX_TLS_STEPS	128			/* in one read; a key update takes a few */
@@ -169,12 +169,13 @@ qdb_socket_open(QdbSocket *socket, int fd, void *owner)
 bool
 qdb_socket_connect(QdbSocket *link, const struct sockaddr_storage *address, void *owner)
 {
-	int			fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	int			error;
+	int			fd = qdb_begin_connect(address, NULL, &error);
 
-	if (fd < 0)
-		return false;
-	qdb_socket_open(link, fd, owner);
-	return connect(fd, (const struct sockaddr *) address, qdb_address_size(address)) == 0 || errno == EINPROGRESS;
+	if (fd >= 0)
+		qdb_socket_open(link, fd, owner);
+	errno = error;
+	return error == 0 || error == EINPROGRESS;
 }
 
 /*
