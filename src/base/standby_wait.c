@@ -3,8 +3,8 @@
  * standby_wait.c
  *		Store the standbys for which commits wait.
  *
- * The file has a header, the names, a zero byte and a checksum.  Releases before 0.5.0 write only the first two
- * parts.  They take all that follows the header for a string, and require its last byte to be a quote.
+ * The file has a header, the names, a zero byte and a checksum.  A file of a release before 0.5.0 has only the
+ * first two parts.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,7 +22,6 @@
 #define WAIT_PATH	QDB_DIR "/standby_wait"
 #define HEADER		"format=1\nvoters=%u\ndissolving=%d\n"
 #define CHECKSUM	"\ncrc=%08x\""
-#define CHECKSUM_LENGTH	14
 
 QdbStandbyWait *
 qdb_copy_standby_wait(void)
@@ -82,10 +81,7 @@ write_wait(const QdbStandbyWait *wait)
 
 	initStringInfo(&text);
 	appendStringInfo(&text, HEADER "%s", wait->fewest_voters, (int) wait->dissolving, wait->names);
-
-	/* Earlier releases would not read a longer file to its end. */
-	if (strlen(wait->names) + 1 + CHECKSUM_LENGTH < sizeof(wait->names))
-		appendStringInfo(&text, "%c%s", '\0', checksum_of(text.data));
+	appendStringInfo(&text, "%c%s", '\0', checksum_of(text.data));
 	return qdb_write_file(WAIT_PATH, text.data, text.len);
 }
 

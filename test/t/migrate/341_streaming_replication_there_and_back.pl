@@ -29,7 +29,7 @@ is($c->sql(1, 'SHOW quantadb.awaited_standbys'), '"n2"', 'the wait survives a re
 
 my $wait_file = $c->node(1)->{data} . '/quantadb/standby_wait';
 my $wait = contents($wait_file);
-like($wait, qr/\Aformat=1\nvoters=1\ndissolving=0\n"n2"\0.*"\z/s, 'release 0.4.0 can read its file');
+like($wait, qr/\Aformat=1\nvoters=1\ndissolving=0\n"n2"\0.*"\z/s, 'its file has the format that 0.5.0 reads');
 $c->kill_all(1);
 overwrite($wait_file, $wait =~ s/n2/n3/r);
 ok(!$c->starts(1), 'a wrong bit in that file is not believed');
