@@ -20,25 +20,17 @@
 
 #include "miscadmin.h"
 #include "nodes/pg_list.h"
-#include "storage/fd.h"
 
+#include "base/datadir/tablespaces.h"
 #include "config/config.h"
 
 static char found[256] = "none";
 
 static bool
-leads_inside(const char *name)
+leads_inside(const char *target)
 {
-	char		link[MAXPGPATH];
-	char		target[MAXPGPATH];
 	char		resolved[MAXPGPATH];
-	ssize_t		length;
 
-	snprintf(link, sizeof(link), "pg_tblspc/%s", name);
-	length = readlink(link, target, sizeof(target) - 1);
-	if (length < 0)
-		return false;
-	target[length] = '\0';
 	return path_is_prefix_of_path(DataDir, target) ||
 		(getcwd(resolved, sizeof(resolved)) != NULL && path_is_prefix_of_path(resolved, target));
 }
@@ -46,27 +38,25 @@ leads_inside(const char *name)
 bool
 qdb_find_inner_tablespaces(void)
 {
-	DIR		   *dir = AllocateDir("pg_tblspc");
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_RETURN_FAILURE};
+	QdbTablespace space;
 	List	   *oids = NIL;
 	char		text[sizeof(found)] = "";
 
-	/* A clone replaces the directory.  The last list then stays. */
-	if (dir == NULL)
-		return false;
-	while ((entry = ReadDirExtended(dir, "pg_tblspc", LOG)) != NULL)
+	while (qdb_next_tablespace(&links, &space))
 	{
-		if (leads_inside(entry->d_name))
-			oids = lappend_oid(oids, atooid(entry->d_name));
+		if (leads_inside(space.location))
+			oids = lappend_oid(oids, space.oid);
 	}
-	FreeDir(dir);
 	list_sort(oids, list_oid_cmp);
 	for (int i = 0; i < list_length(oids); i++)
 		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%u", i > 0 ? ", " : "", list_nth_oid(oids, i));
 	if (oids == NIL)
 		strlcpy(text, "none", sizeof(text));
 	list_free(oids);
-	if (strcmp(text, found) == 0)
+
+	/* A clone replaces the directory.  The last list then stays. */
+	if (!qdb_end_listing(&links) || strcmp(text, found) == 0)
 		return false;
 	strlcpy(found, text, sizeof(found));
 	return true;

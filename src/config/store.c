@@ -13,6 +13,7 @@
 #include <openssl/evp.h>
 
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "storage/fd.h"
 #include "utils/builtins.h"
 
@@ -61,18 +62,13 @@ qdb_load_config(const QdbConfigVersion *version)
 void
 qdb_prune_configs(const QdbConfigVersion *current)
 {
-	DIR		   *dir = AllocateDir(QDB_DIR);
+	QdbListing	dir = {QDB_DIR, QDB_LOG_FAILURE};
 	const char *kept = path_of(current);
-	const struct dirent *entry;
 
-	while ((entry = ReadDirExtended(dir, QDB_DIR, LOG)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		const char *path = psprintf(QDB_DIR "/%s", entry->d_name);
-
-		if (strncmp(entry->d_name, PREFIX, strlen(PREFIX)) != 0 || strcmp(path, kept) == 0 ||
-			strtoull(entry->d_name + strlen(PREFIX), NULL, 10) > current->number)
-			continue;
-		qdb_discard_file(path);
+		if (strncmp(dir.name, PREFIX, strlen(PREFIX)) == 0 && strcmp(dir.path, kept) != 0 &&
+			strtoull(dir.name + strlen(PREFIX), NULL, 10) <= current->number)
+			qdb_discard_file(dir.path);
 	}
-	FreeDir(dir);
 }

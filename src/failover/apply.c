@@ -19,7 +19,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -31,6 +30,7 @@
 #include "base/datadir/datadir.h"
 #include "common/file_perm.h"
 #include "base/datadir/floor.h"
+#include "base/datadir/tablespaces.h"
 #include "base/feature.h"
 #include "failover/failover.h"
 #include "failover/stage.h"
@@ -84,19 +84,6 @@ complain(const char *what, const char *path)
 	ereport(LOG, (errcode_for_file_access(),
 				  errmsg("[failover] could not %s \"%s\": %m", what, path)));
 	return false;
-}
-
-/* Returns NULL at the end of the directory, and after a failure, which clears *ok. */
-static struct dirent *
-next_entry(DIR *dir, const char *path, bool *ok)
-{
-	struct dirent *entry;
-
-	errno = 0;
-	entry = readdir(dir);
-	if (entry == NULL && errno != 0)
-		*ok = complain("read directory", path);
-	return entry;
 }
 
 /* ---- single steps ---- */
@@ -296,34 +283,22 @@ do_remove(void)
 	return qdb_remove_file(step.path);
 }
 
+static bool
+remove_entry(const char *path, const struct stat *status, void *plan)
+{
+	bool		ok = S_ISDIR(status->st_mode) ? rmdir(path) == 0 || complain("remove directory", path) :
+		qdb_remove_file(path);
+
+	reach(plan, AT_MIDDLE);
+	return ok;
+}
+
 /* Does not follow symbolic links. */
 static bool
 remove_below(const Plan *plan, const char *path)
 {
-	DIR		   *dir = opendir(path);
-	struct dirent *entry;
-	bool		ok = true;
-
-	if (dir == NULL)
-		return errno == ENOENT ? true : complain("open directory", path);
-	while (ok && (entry = next_entry(dir, path, &ok)) != NULL)
-	{
-		char		child[MAXPGPATH];
-		struct stat st;
-
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
-		if (lstat(child, &st) != 0)
-			ok = complain("stat", child);
-		else if (!S_ISDIR(st.st_mode))
-			ok = qdb_remove_file(child);
-		else if ((ok = remove_below(plan, child)) && rmdir(child) != 0)
-			ok = complain("remove directory", child);
-		reach(plan, AT_MIDDLE);
-	}
-	closedir(dir);
-	return ok;
+	return qdb_file_presence(path) == QDB_ABSENT ||
+		qdb_visit_tree(path, QDB_LOG_FAILURE, remove_entry, unconstify(Plan *, plan));
 }
 
 static bool
@@ -377,28 +352,21 @@ sync_file_system(const char *path)
 static bool
 sync_all(void)
 {
-	DIR		   *dir;
-	struct dirent *entry;
+	/* Gone for a moment while a clone's folders take their places. */
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_LOG_FAILURE,.may_be_absent = true};
+	QdbTablespace space;
 	bool		ok;
 
 	if (!enableFsync)
 		return true;
 	ok = sync_file_system(".") && sync_file_system(XLOGDIR);
-	dir = opendir("pg_tblspc");
-	/* Gone for a moment while a clone's folders take their places. */
-	if (dir == NULL)
-		return errno == ENOENT ? ok : complain("open directory", "pg_tblspc");
-	while (ok && (entry = next_entry(dir, "pg_tblspc", &ok)) != NULL)
+	while (ok && qdb_next_tablespace(&links, &space))
 	{
-		char		path[MAXPGPATH];
-
-		snprintf(path, sizeof(path), "pg_tblspc/%s", entry->d_name);
 		/* A link to nowhere holds nothing to synchronize. */
-		if (entry->d_name[0] != '.' && qdb_file_exists(path))
-			ok = sync_file_system(path);
+		if (qdb_file_exists(space.link))
+			ok = sync_file_system(space.link);
 	}
-	closedir(dir);
-	return ok;
+	return qdb_end_listing(&links) && ok;
 }
 
 /* ---- the rename and its progress ---- */

@@ -17,6 +17,7 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
+#include "base/datadir/listing.h"
 #include "failover/wal_files.h"
 #include "server/slots.h"
 
@@ -33,22 +34,17 @@ drop_summaries(void)
 {
 	bool		crc_ok;
 	ControlFileData *control = get_controlfile(DataDir, &crc_ok);
-	DIR		   *dir = AllocateDir(SUMMARIES);
-	const struct dirent *entry;
+	QdbListing	dir = {SUMMARIES};
 
 	/* If the control file is corrupt, the server will not start anyway. */
-	while (crc_ok && (entry = ReadDir(dir, SUMMARIES)) != NULL)
+	while (crc_ok && qdb_next_name(&dir))
 	{
-		char		path[MAXPGPATH];
 		unsigned long long end;
 
 		/* The file name consists of timeline, start LSN and end LSN. */
-		if (sscanf(entry->d_name, "%*24[0-9A-F]%16llX", &end) != 1 || end <= control->checkPointCopy.redo)
-			continue;
-		snprintf(path, sizeof(path), SUMMARIES "/%s", entry->d_name);
-		(void) durable_unlink(path, FATAL);
+		if (sscanf(dir.name, "%*24[0-9A-F]%16llX", &end) == 1 && end > control->checkPointCopy.redo)
+			(void) durable_unlink(dir.path, FATAL);
 	}
-	FreeDir(dir);
 	pfree(control);
 }
 

@@ -19,7 +19,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -34,6 +33,7 @@
 #include "base/datadir/damage.h"
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
+#include "base/datadir/tablespaces.h"
 #include "core/wal/recovery_failure.h"
 #include "failover/failover.h"
 #include "failover/halt.h"
@@ -95,22 +95,17 @@ is_only_member(void)
 static bool
 lacks_tablespace(void)
 {
-	DIR		   *dir = opendir("pg_tblspc");
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_RETURN_FAILURE,.may_be_absent = true};
+	QdbTablespace space;
 	bool		lacks = false;
 
-	if (dir == NULL)
-		return errno != ENOENT;
-	while (!lacks && (errno = 0, entry = readdir(dir)) != NULL)
+	while (!lacks && qdb_next_tablespace(&links, &space))
 	{
-		char		path[MAXPGPATH];
+		QdbTablespaceState state = qdb_tablespace_state(&space);
 
-		snprintf(path, sizeof(path), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-		lacks = isdigit((unsigned char) entry->d_name[0]) && access(path, F_OK) != 0;
+		lacks = state == QDB_TABLESPACE_MISSING || state == QDB_TABLESPACE_UNREADABLE;
 	}
-	lacks |= errno != 0;
-	closedir(dir);
-	return lacks;
+	return !qdb_end_listing(&links) || lacks;
 }
 
 bool

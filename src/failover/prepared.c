@@ -38,6 +38,7 @@
 #include "storage/lwlock.h"
 
 #include "base/datadir/control_file.h"
+#include "base/datadir/listing.h"
 #include "failover/failover.h"
 #include "server/hooks.h"
 
@@ -78,24 +79,20 @@ starting_next_xid(void)
 static void
 remove_future_files(FullTransactionId next_xid)
 {
-	DIR		   *dir = AllocateDir(STATE_DIR);
-	const struct dirent *entry;
+	QdbListing	dir = {STATE_DIR};
 
-	while ((entry = ReadDir(dir, STATE_DIR)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		const char *name = entry->d_name;
-		char		path[MAXPGPATH];
+		const char *name = dir.name;
 
 		if (strlen(name) != FULL_XID_DIGITS || strspn(name, "0123456789ABCDEF") != FULL_XID_DIGITS ||
 			strtou64(name, NULL, 16) < U64FromFullTransactionId(next_xid))
 			continue;
-		snprintf(path, sizeof(path), STATE_DIR "/%s", name);
-		(void) durable_unlink(path, FATAL);
+		(void) durable_unlink(dir.path, FATAL);
 		ereport(LOG,
-				(errmsg("[failover] removed future two-phase state file \"%s\"", path),
+				(errmsg("[failover] removed future two-phase state file \"%s\"", dir.path),
 				 errdetail("The prepared transaction will be recovered from WAL.")));
 	}
-	FreeDir(dir);
 }
 
 static void

@@ -12,13 +12,13 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/base.h"
 #include "base/datadir/datadir.h"
+#include "base/datadir/tablespaces.h"
 #include "common/file_perm.h"
 #include "common/relpath.h"
 #include "failover/stage.h"
@@ -86,30 +86,18 @@ qdb_stage_text(const char *path, const char *text)
 void
 qdb_stage_drop_outside(void)
 {
-	DIR		   *dir = AllocateDir(QDB_CLONE_DIR "/pg_tblspc");
-	struct dirent *entry;
+	QdbListing	links = {QDB_CLONE_DIR "/" QDB_TABLESPACE_LINKS,.may_be_absent = true};
+	QdbTablespace space;
 
-	if (dir == NULL && errno == ENOENT)
-		return;
-	while ((entry = ReadDir(dir, QDB_CLONE_DIR "/pg_tblspc")) != NULL)
+	while (qdb_next_tablespace(&links, &space))
 	{
-		char		link[MAXPGPATH];
-		char		target[MAXPGPATH];
-		ssize_t		n;
-
-		snprintf(link, sizeof(link), QDB_CLONE_DIR "/pg_tblspc/%s", entry->d_name);
-		n = readlink(link, target, sizeof(target) - 1);
-		if (n < 0 && errno != EINVAL)
-			report_error("read symbolic link", link);
-		if (n <= 0)
+		if (space.location[0] == '\0')
 			continue;
-		target[n] = '\0';
+
 		/* The next clone has to fetch again what was there. */
 		(void) unlink(QDB_CLONE_STATE);
-		snprintf(link, sizeof(link), "%s/%s", target, TABLESPACE_VERSION_DIRECTORY);
-		(void) rmtree(link, true);
+		(void) rmtree(psprintf("%s/%s", space.location, TABLESPACE_VERSION_DIRECTORY), true);
 	}
-	FreeDir(dir);
 }
 
 void
@@ -244,6 +232,19 @@ qdb_stage_add_symlink(QdbStage *stage, const char *target, const char *path)
 	add_step(stage, QDB_STEP_SYMLINK, 0, path, target);
 }
 
+static bool
+sync_entry(const char *path, const struct stat *status, void *arg)
+{
+	uint64	   *synced = arg;
+	bool		is_directory = S_ISDIR(status->st_mode);
+
+	if ((is_directory || S_ISREG(status->st_mode)) && !qdb_fsync_path(path, is_directory))
+		report_error(is_directory ? "fsync directory" : "fsync file", path);
+	*synced += status->st_size;
+	qdb_set_progress(QDB_REWIND_SYNC, *synced, 0);
+	return true;
+}
+
 /*
  * Fsyncs a tree, depth first: a folder after what it names.  syncfs before it has
  * written the bulk; the single fsyncs are what reports an error reliably.
@@ -251,28 +252,7 @@ qdb_stage_add_symlink(QdbStage *stage, const char *target, const char *path)
 void
 qdb_stage_sync_tree(const char *path, uint64 *synced)
 {
-	DIR		   *dir = AllocateDir(path);
-	struct dirent *entry;
-
-	while ((entry = ReadDir(dir, path)) != NULL)
-	{
-		char		child[MAXPGPATH];
-		struct stat st;
-
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-			continue;
-		CHECK_FOR_INTERRUPTS();
-		snprintf(child, sizeof(child), "%s/%s", path, entry->d_name);
-		if (lstat(child, &st) != 0)
-			report_error("stat file", child);
-		if (S_ISDIR(st.st_mode))
-			qdb_stage_sync_tree(child, synced);
-		else if (S_ISREG(st.st_mode) && !qdb_fsync_path(child, false))
-			report_error("fsync file", child);
-		*synced += st.st_size;
-		qdb_set_progress(QDB_REWIND_SYNC, *synced, 0);
-	}
-	FreeDir(dir);
+	(void) qdb_visit_tree(path, QDB_RAISE_FAILURE, sync_entry, synced);
 	if (!qdb_fsync_path(path, true))
 		report_error("fsync directory", path);
 }

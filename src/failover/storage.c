@@ -17,6 +17,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "core/config/exposure.h"
 #include "failover/failover.h"
 
@@ -26,8 +27,7 @@ is_crypt_device(const char *device)
 {
 	char		path[MAXPGPATH];
 	char		uuid[256] = "";
-	const struct dirent *entry;
-	DIR		   *dir;
+	QdbListing	slaves = {path, QDB_RETURN_FAILURE};
 	int			below = 0;
 	int			encrypted = 0;
 
@@ -36,18 +36,12 @@ is_crypt_device(const char *device)
 		(strncmp(uuid, "CRYPT-LUKS", 10) == 0 || strncmp(uuid, "CRYPT-PLAIN-", 12) == 0))
 		return true;
 	snprintf(path, sizeof(path), "%s/slaves", device);
-	if ((dir = AllocateDir(path)) == NULL)
-		return false;
-	while ((entry = ReadDir(dir, device)) != NULL)
+	while (qdb_next_name(&slaves))
 	{
-		if (entry->d_name[0] == '.')
-			continue;
-		snprintf(path, sizeof(path), "%s/slaves/%s", device, entry->d_name);
 		below++;
-		encrypted += is_crypt_device(path);
+		encrypted += is_crypt_device(slaves.path);
 	}
-	FreeDir(dir);
-	return below > 0 && encrypted == below;
+	return qdb_end_listing(&slaves) && below > 0 && encrypted == below;
 }
 
 static QdbStorage

@@ -18,7 +18,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,6 +32,7 @@
 #include "base/datadir/file.h"
 #include "base/datadir/nested_tablespace.h"
 #include "base/datadir/seed.h"
+#include "base/datadir/tablespaces.h"
 #include "base/datadir/unmounted.h"
 #include "base/settings/limit_change.h"
 #include "failover/failover.h"
@@ -57,20 +57,10 @@ is_usable(const char *path)
 bool
 qdb_is_empty_directory(const char *path)
 {
-	DIR		   *dir = opendir(path);
-	struct dirent *entry;
-	bool		empty = true;
+	QdbListing	dir = {path, QDB_RETURN_FAILURE,.may_be_absent = true};
+	bool		empty = !qdb_next_name(&dir);
 
-	if (dir == NULL)
-		return errno == ENOENT;
-	while (errno = 0, (entry = readdir(dir)) != NULL)
-	{
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-			empty = false;
-	}
-	empty = empty && errno == 0;
-	closedir(dir);
-	return empty;
+	return qdb_end_listing(&dir) && empty;
 }
 
 void
@@ -205,15 +195,13 @@ recovery_creates_or_drops(Oid oid)
 
 /* I37: what replay has written elsewhere is lost, unless no restartpoint has passed it. */
 static void
-require_own_volume(Oid oid)
+require_own_volume(Oid oid, const char *link)
 {
 	QdbUnmounted unmounted;
-	char		link[MAXPGPATH];
 	struct stat st;
 
 	if (!qdb_load_unmounted(oid, &unmounted))
 		return;
-	snprintf(link, sizeof(link), "pg_tblspc/%u", oid);
 	if (stat(link, &st) != 0)
 		ereport(FATAL,
 				(errcode_for_file_access(), errmsg("[storage] could not stat directory \"%s\": %m", link),
@@ -237,31 +225,21 @@ require_own_volume(Oid oid)
 void
 qdb_require_tablespaces(void)
 {
-	DIR		   *dir;
-	const struct dirent *entry;
+	/* A clone repairs the loss of this directory. */
+	QdbListing	links = {QDB_TABLESPACE_LINKS,.may_be_absent = true};
+	QdbTablespace space;
 
 	if (!IsPostmasterEnvironment || qdb_shared->removed || qdb_is_witness())
 		return;
-
-	/* A clone repairs the loss of this directory. */
-	if ((dir = AllocateDir("pg_tblspc")) == NULL && errno == ENOENT)
-		return;
-	while ((entry = ReadDir(dir, "pg_tblspc")) != NULL)
+	while (qdb_next_tablespace(&links, &space))
 	{
-		char		path[MAXPGPATH];
-		Oid			oid = atooid(entry->d_name);
-
-		snprintf(path, sizeof(path), "pg_tblspc/%u/%s", oid, TABLESPACE_VERSION_DIRECTORY);
-		if (!OidIsValid(oid) || strspn(entry->d_name, "0123456789") != strlen(entry->d_name))
-			continue;
-		require_own_volume(oid);
-		if (qdb_file_presence(path) == QDB_ABSENT && !recovery_creates_or_drops(oid))
+		require_own_volume(space.oid, space.link);
+		if (qdb_tablespace_state(&space) == QDB_TABLESPACE_MISSING && !recovery_creates_or_drops(space.oid))
 			ereport(FATAL,
 					(errcode(ERRCODE_UNDEFINED_FILE),
-					 errmsg("[storage] directory \"%s\" of tablespace %u does not exist", path, oid),
+					 errmsg("[storage] directory \"%s\" of tablespace %u does not exist", space.files, space.oid),
 					 errhint("Mount the file system of the tablespace, and start the server again. If its files are lost for good, create that directory, and the node is repaired from the other members.")));
 	}
-	FreeDir(dir);
 }
 
 /* Does the plan change files below this directory, which it neither creates nor removes? */
@@ -285,24 +263,19 @@ plan_expects_directory(const QdbPlanHeader *header, const uint8 *steps, const ch
 void
 qdb_require_plan_tablespaces(const QdbPlanHeader *header, const uint8 *steps)
 {
-	DIR		   *dir = opendir("pg_tblspc");
-	const struct dirent *entry;
-
 	/* Only a clone moves this directory, and its steps name no file below it. */
-	if (dir == NULL && errno == ENOENT)
-		return;
-	while ((entry = ReadDirExtended(dir, "pg_tblspc", FATAL)) != NULL)
-	{
-		char		path[MAXPGPATH];
+	QdbListing	links = {QDB_TABLESPACE_LINKS,.may_be_absent = true};
+	QdbTablespace space;
 
-		snprintf(path, sizeof(path), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-		if (qdb_file_presence(path) == QDB_ABSENT && plan_expects_directory(header, steps, path))
+	while (qdb_next_tablespace(&links, &space))
+	{
+		if (qdb_tablespace_state(&space) == QDB_TABLESPACE_MISSING &&
+			plan_expects_directory(header, steps, space.files))
 			ereport(FATAL,
 					(errcode(ERRCODE_UNDEFINED_FILE),
-					 errmsg("[failover] could not complete a rewind: directory \"%s\" does not exist", path),
+					 errmsg("[failover] could not complete a rewind: directory \"%s\" does not exist", space.files),
 					 errhint("Mount the file system of the tablespace, and start the server again. If its files are lost for good, replace this node.")));
 	}
-	closedir(dir);
 }
 
 void

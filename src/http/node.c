@@ -16,6 +16,7 @@
 #include "utils/guc.h"
 
 #include "base/archived.h"
+#include "base/datadir/listing.h"
 #include "base/router_pool.h"
 #include "base/router_shmem.h"
 
@@ -92,17 +93,12 @@ put_slots(StringInfo body)
 static int64
 count_ready_segments(void)
 {
-	const char *path = XLOGDIR "/archive_status";
-	DIR		   *dir = AllocateDir(path);
-	const struct dirent *entry;
+	QdbListing	dir = {XLOGDIR "/archive_status", QDB_RETURN_FAILURE};
 	int64		n = 0;
 
-	if (dir == NULL)
-		return -1;
-	for (int i = 0; i < MAX_STATUS_FILES && (entry = ReadDirExtended(dir, path, DEBUG1)) != NULL; i++)
-		n += strlen(entry->d_name) > XLOG_FNAME_LEN && strcmp(entry->d_name + XLOG_FNAME_LEN, ".ready") == 0;
-	FreeDir(dir);
-	return n;
+	for (int i = 0; i < MAX_STATUS_FILES && qdb_next_name(&dir); i++)
+		n += strlen(dir.name) > XLOG_FNAME_LEN && strcmp(dir.name + XLOG_FNAME_LEN, ".ready") == 0;
+	return qdb_end_listing(&dir) ? n : -1;
 }
 
 /* A standby does not archive, so it derives the backlog from the position that the primary reports. */

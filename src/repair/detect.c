@@ -13,7 +13,6 @@
  */
 #include "repair/repair.h"
 
-#include <dirent.h>
 #include <unistd.h>
 
 #include "miscadmin.h"
@@ -21,6 +20,7 @@
 #include "utils/resowner.h"
 
 #include "base/datadir/damage.h"
+#include "base/datadir/tablespaces.h"
 #include "core/repair/page_error.h"
 #include "server/buffer_table.h"
 #include "server/hooks.h"
@@ -113,16 +113,15 @@ static void
 report_backup_failure(const char *text)
 {
 	const char *within = strstr(text, "/" TABLESPACE_VERSION_DIRECTORY "/");
-	DIR		   *tablespaces = within != NULL ? opendir("pg_tblspc") : NULL;
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_RETURN_FAILURE};
+	QdbTablespace space;
 
-	if (tablespaces == NULL)
-	{
+	while (within != NULL && qdb_next_tablespace(&links, &space))
+		report_backup_page(psprintf("%s%s", space.link, within));
+
+	/* This runs within a message of the server, so a failure leaves the page to the scrub. */
+	if (!qdb_end_listing(&links) || within == NULL)
 		report_backup_page(text);
-		return;
-	}
-	for (const struct dirent *entry; (entry = readdir(tablespaces)) != NULL;)
-		report_backup_page(psprintf("pg_tblspc/%s%s", entry->d_name, within));
-	closedir(tablespaces);
 }
 
 /* A relation map has no pages.  Without it, the database refuses every session. */

@@ -13,6 +13,7 @@
 #include "storage/fd.h"
 #include "utils/memutils.h"
 
+#include "base/datadir/tablespaces.h"
 #include "server/files.h"
 
 static void
@@ -32,42 +33,34 @@ add_fork(QdbForkList *list, QdbRelationName name, const char *file)
 		list->forks[list->count++] = (QdbPageId) {name, 0};
 }
 
-/* The directory holds tablespaces, databases or relations, whichever "name" lacks first. */
+/* The directory holds databases or relations, whichever "name" lacks first.  It may have been dropped. */
 static void
-list_directory(QdbForkList *list, const char *path, QdbRelationName name, int elevel)
+list_directory(QdbForkList *list, const char *path, QdbRelationName name, QdbOnFailure on_failure)
 {
-	DIR		   *directory = AllocateDir(path);
-	const struct dirent *entry;
+	QdbListing	dir = {path, on_failure,.may_be_absent = true};
 
-	/* It has been dropped.  ReadDirExtended() reports any other failure. */
-	if (directory == NULL && errno == ENOENT)
-		return;
-	while ((entry = ReadDirExtended(directory, path, elevel)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		const char *file = entry->d_name;
-
 		if (name.database != InvalidOid || name.tablespace == GLOBALTABLESPACE_OID)
-			add_fork(list, name, file);
-		else if (file[0] == '0' || strspn(file, "0123456789") != strlen(file))
-			continue;
-		else if (name.tablespace != InvalidOid)
-			list_directory(list, psprintf("%s/%s", path, file), (QdbRelationName) {name.tablespace, atooid(file)},
-						   elevel);
-		else
-			list_directory(list, psprintf("%s/%s/%s", path, file, TABLESPACE_VERSION_DIRECTORY),
-						   (QdbRelationName) {atooid(file)}, elevel);
+			add_fork(list, name, dir.name);
+		else if (dir.name[0] != '0' && strspn(dir.name, "0123456789") == strlen(dir.name))
+			list_directory(list, dir.path, (QdbRelationName) {name.tablespace, atooid(dir.name)}, on_failure);
 	}
-	FreeDir(directory);
 }
 
 /* The list is palloc'd.  With an elevel below ERROR, it can be incomplete. */
 void
 qdb_list_forks(QdbForkList *list, int elevel)
 {
+	QdbOnFailure on_failure = elevel >= ERROR ? QDB_RAISE_FAILURE : QDB_LOG_FAILURE;
+	QdbListing	links = {QDB_TABLESPACE_LINKS, on_failure,.may_be_absent = true};
+	QdbTablespace space;
+
 	*list = (QdbForkList) {palloc(256 * sizeof(QdbPageId)), 0, 256};
-	list_directory(list, "base", (QdbRelationName) {DEFAULTTABLESPACE_OID}, elevel);
-	list_directory(list, "global", (QdbRelationName) {GLOBALTABLESPACE_OID}, elevel);
-	list_directory(list, "pg_tblspc", (QdbRelationName) {InvalidOid}, elevel);
+	list_directory(list, "base", (QdbRelationName) {DEFAULTTABLESPACE_OID}, on_failure);
+	list_directory(list, "global", (QdbRelationName) {GLOBALTABLESPACE_OID}, on_failure);
+	while (qdb_next_tablespace(&links, &space))
+		list_directory(list, space.files, (QdbRelationName) {space.oid}, on_failure);
 	qsort(list->forks, list->count, sizeof(QdbPageId), qdb_page_id_compare);
 }
 

@@ -12,7 +12,6 @@
  */
 #include "repair/zero.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +19,7 @@
 #include "access/visibilitymapdefs.h"
 #include "catalog/pg_tablespace_d.h"
 
+#include "base/datadir/tablespaces.h"
 #include "server/buffer_table.h"
 #include "server/files.h"
 
@@ -48,24 +48,21 @@ is_same_file(const char *path, const struct stat *file)
 static Oid
 find_tablespace(const char *tail, const struct stat *file)
 {
-	DIR		   *directory;
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_RETURN_FAILURE};
+	QdbTablespace space;
 	Oid			found = InvalidOid;
 	char		path[2 * MAXPGPATH];
 
 	snprintf(path, sizeof(path), "base/%s", tail);
 	if (is_same_file(path, file))
 		return DEFAULTTABLESPACE_OID;
-	if ((directory = opendir("pg_tblspc")) == NULL)
-		return InvalidOid;
-	while (found == InvalidOid && (entry = readdir(directory)) != NULL)
+	while (found == InvalidOid && qdb_next_tablespace(&links, &space))
 	{
-		snprintf(path, sizeof(path), "pg_tblspc/%s/" TABLESPACE_VERSION_DIRECTORY "/%s", entry->d_name, tail);
+		snprintf(path, sizeof(path), "%s/%s", space.files, tail);
 		if (is_same_file(path, file))
-			found = atooid(entry->d_name);
+			found = space.oid;
 	}
-	closedir(directory);
-	return found;
+	return qdb_end_listing(&links) ? found : InvalidOid;
 }
 
 /* Returns false unless the file belongs to the main fork of a permanent relation. */

@@ -25,6 +25,7 @@
 #include "base/datadir/control_file.h"
 #include "base/datadir/file.h"
 #include "base/datadir/marked.h"
+#include "base/datadir/tablespaces.h"
 #include "base/status.h"
 #include "core/election/steps.h"
 #include "resync/kept.h"
@@ -260,25 +261,25 @@ visit_status_file(Search *search, OwnFile *file, const char *name)
 	return qdb_keep_old_file(search->clone, file->path, worth, false);
 }
 
-/* Each entry inherits the tablespace and database of its directory. */
+/*
+ * Each entry inherits the tablespace and database of its directory.  A clone must be able to replace a directory that
+ * cannot be read.
+ */
 static bool
 visit_directory(Search *search, const char *path, Oid tablespace, Oid database, Visit visit)
 {
-	DIR		   *dir = AllocateDir(path);
-	struct dirent *entry;
+	QdbListing	dir = {path, QDB_LOG_FAILURE,.may_be_absent = true};
 	bool		ok = true;
 
-	if (dir == NULL)
-		return skip_unreadable(path);
-	while (ok && (entry = ReadDirExtended(dir, path, LOG)) != NULL)
+	while (ok && qdb_next_name(&dir))
 	{
 		OwnFile		file = {{tablespace, database}};
 
-		snprintf(file.path, MAXPGPATH, "%s/%s", path, entry->d_name);
-		snprintf(file.staged, MAXPGPATH, QDB_CLONE_DIR "/%s/%s", path, entry->d_name);
-		ok = entry->d_name[0] == '.' || (visit(search, &file, entry->d_name) && keep_alive(search));
+		strlcpy(file.path, dir.path, MAXPGPATH);
+		snprintf(file.staged, MAXPGPATH, QDB_CLONE_DIR "/%s", dir.path);
+		ok = dir.name[0] == '.' || (visit(search, &file, dir.name) && keep_alive(search));
 	}
-	FreeDir(dir);
+	(void) qdb_end_listing(&dir);
 	return ok;
 }
 
@@ -290,10 +291,16 @@ visit_database(Search *search, OwnFile *file, const char *name)
 }
 
 static bool
-visit_tablespace(Search *search, OwnFile *file, const char *name)
+visit_tablespaces(Search *search)
 {
-	strlcat(file->path, "/" TABLESPACE_VERSION_DIRECTORY, MAXPGPATH);
-	return visit_directory(search, file->path, atooid(name), InvalidOid, visit_database);
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_LOG_FAILURE,.may_be_absent = true};
+	QdbTablespace space;
+	bool		ok = true;
+
+	while (ok && qdb_next_tablespace(&links, &space))
+		ok = visit_directory(search, space.files, space.oid, InvalidOid, visit_database);
+	(void) qdb_end_listing(&links);
+	return ok;
 }
 
 /* Returns 0 if the state no longer knows this node's timeline. */
@@ -375,7 +382,7 @@ qdb_clone_keep_old_data(QdbClone *clone)
 		visit_directory(&search, "pg_multixact/members", InvalidOid, InvalidOid, visit_status_file) &&
 		visit_directory(&search, "global", GLOBALTABLESPACE_OID, InvalidOid, visit_database_file) &&
 		visit_directory(&search, "base", DEFAULTTABLESPACE_OID, InvalidOid, visit_database) &&
-		visit_directory(&search, "pg_tblspc", InvalidOid, InvalidOid, visit_tablespace);
+		visit_tablespaces(&search);
 	hash_destroy(search.listed);
 	return ok;
 }

@@ -11,11 +11,11 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "catalog/catalog.h"
+#include "base/datadir/tablespaces.h"
 #include "resync/clone.h"
 #include "resync/rewind.h"
 #include "failover/wal_files.h"
@@ -40,24 +40,21 @@ remove_garbage(void)
 	while (list != NULL && fgets(line, sizeof(line), list) != NULL && strchr(line, '\n') != NULL)
 	{
 		bool		used = false;
-		DIR		   *dir = AllocateDir("pg_tblspc");
-		struct dirent *entry;
+		QdbListing	links = {QDB_TABLESPACE_LINKS};
+		QdbTablespace space;
 
 		line[strcspn(line, "\n")] = '\0';
-		while ((entry = ReadDir(dir, "pg_tblspc")) != NULL)
+		while (qdb_next_tablespace(&links, &space))
 		{
-			char		link[MAXPGPATH];
 			struct stat a;
 			struct stat b;
 
-			snprintf(link, sizeof(link), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-			if (stat(link, &a) == 0 && stat(line, &b) == 0)
+			if (stat(space.files, &a) == 0 && stat(line, &b) == 0)
 				used |= a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 			else if (errno != ENOENT && errno != ENOTDIR)
 				ereport(ERROR, (errcode_for_file_access(),
-								errmsg("could not compare \"%s\" with \"%s\": %m", link, line)));
+								errmsg("could not compare \"%s\" with \"%s\": %m", space.files, line)));
 		}
-		FreeDir(dir);
 		if (!used && qdb_file_exists(line) && !rmtree(line, true))
 			ereport(LOG, (errmsg("[failover] could not completely remove directory \"%s\"", line)));
 	}

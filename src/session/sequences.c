@@ -13,6 +13,7 @@
  */
 #include "base/datadir/file.h"
 #include "base/base.h"
+#include "base/datadir/listing.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -146,24 +147,20 @@ reset_database(const char *name)
 	Oid			database = get_database_oid(name, false);
 	HeapTuple	tuple = SearchSysCache1(DATABASEOID, ObjectIdGetDatum(database));
 	Oid			tablespace;
-	char	   *path;
-	DIR		   *directory;
-	const struct dirent *entry;
+	QdbListing	dir = {0};
 
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "cache lookup failed for database %u", database);
 	tablespace = ((Form_pg_database) GETSTRUCT(tuple))->dattablespace;
 	ReleaseSysCache(tuple);
-	path = GetDatabasePath(database, tablespace);
-	directory = AllocateDir(path);
-	while ((entry = ReadDir(directory, path)) != NULL)
+	dir.directory = GetDatabasePath(database, tablespace);
+	while (qdb_next_name(&dir))
 	{
-		RelFileLocator locator = {tablespace, database, atooid(entry->d_name)};
+		RelFileLocator locator = {tablespace, database, atooid(dir.name)};
 
-		if (may_be_sequence(path, entry->d_name))
+		if (may_be_sequence(dir.directory, dir.name))
 			reset_log_count(ReadBufferWithoutRelcache(locator, MAIN_FORKNUM, 0, RBM_NORMAL, NULL, true));
 	}
-	FreeDir(directory);
 }
 
 /* Resets a sequence, or the sequences that a table owns.  The command holds their locks. */

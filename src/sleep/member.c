@@ -20,6 +20,7 @@
 #include "storage/proc.h"
 #include "storage/procarray.h"
 
+#include "base/datadir/listing.h"
 #include "base/router_shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/part.h"
@@ -99,23 +100,16 @@ why_workers_are_busy(void)
 static const char *
 why_archiver_is_needed(void)
 {
-	const char *why = NULL;
-	DIR		   *dir;
-	const struct dirent *entry;
+	QdbListing	dir = {XLOGDIR "/archive_status", QDB_RETURN_FAILURE};
+	bool		waits = false;
 
 	if (!XLogArchivingActive())
 		return NULL;
-	if ((dir = AllocateDir(XLOGDIR "/archive_status")) == NULL)
+	while (!waits && qdb_next_name(&dir))
+		waits = pg_str_endswith(dir.name, ".ready");
+	if (!qdb_end_listing(&dir))
 		return psprintf("its archive status could not be read: %m");
-	while (why == NULL && (errno = 0, entry = readdir(dir)) != NULL)
-	{
-		if (pg_str_endswith(entry->d_name, ".ready"))
-			why = "it has WAL that is not archived yet";
-	}
-	if (why == NULL && errno != 0)
-		why = psprintf("its archive status could not be read: %m");
-	FreeDir(dir);
-	return why;
+	return waits ? "it has WAL that is not archived yet" : NULL;
 }
 
 /*

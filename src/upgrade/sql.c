@@ -26,6 +26,7 @@
 #include "utils/pg_lsn.h"
 
 #include "api/sql.h"
+#include "base/datadir/tablespaces.h"
 #include "core/upgrade/upgrade_files.h"
 #include "core/upgrade/upgrade.h"
 #include "server/server.h"
@@ -197,8 +198,8 @@ flush_tables(void)
 	Relation	databases = table_open(DatabaseRelationId, AccessShareLock);
 	TableScanDesc scan = table_beginscan_catalog(databases, 0, NULL);
 	HeapTuple	tuple;
-	DIR		   *tablespaces;
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS};
+	QdbTablespace space;
 
 	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
 		FlushDatabaseBuffers(((Form_pg_database) GETSTRUCT(tuple))->oid);
@@ -206,13 +207,8 @@ flush_tables(void)
 	table_close(databases, AccessShareLock);
 
 	sync_file_system("base");
-	tablespaces = AllocateDir("pg_tblspc");
-	while ((entry = ReadDir(tablespaces, "pg_tblspc")) != NULL)
-	{
-		if (entry->d_name[0] != '.')
-			sync_file_system(psprintf("pg_tblspc/%s", entry->d_name));
-	}
-	FreeDir(tablespaces);
+	while (qdb_next_tablespace(&links, &space))
+		sync_file_system(space.link);
 }
 
 /* Returns false if it is too early. */

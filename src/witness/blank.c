@@ -18,6 +18,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_authid.h"
 #include "miscadmin.h"
+#include "base/datadir/tablespaces.h"
 #include "server/hooks.h"
 #include "server/settings.h"
 #include "storage/fd.h"
@@ -33,22 +34,19 @@ static bool is_blank_host = false;	/* at this session's login */
 static bool
 has_user_relation(const char *path, int depth)
 {
-	DIR		   *dir = AllocateDir(path);
-	const struct dirent *entry;
+	QdbListing	dir = {path, QDB_RETURN_FAILURE,.may_be_absent = true};
 	bool		found = false;
 
-	/* A directory that cannot be read may have tables. */
-	if (dir == NULL)
-		return errno != ENOENT && errno != ENOTDIR;
-	while (!found && (entry = ReadDir(dir, path)) != NULL)
+	while (!found && qdb_next_name(&dir))
 	{
 		if (depth == 0)
-			found = strtoul(entry->d_name, NULL, 10) >= FirstNormalObjectId;
-		else if (entry->d_name[0] != '.')
-			found = has_user_relation(psprintf("%s/%s", path, entry->d_name), depth - 1);
+			found = strtoul(dir.name, NULL, 10) >= FirstNormalObjectId;
+		else if (dir.name[0] != '.')
+			found = has_user_relation(dir.path, depth - 1);
 	}
-	FreeDir(dir);
-	return found;
+
+	/* A directory that cannot be read may have tables. */
+	return qdb_end_listing(&dir) ? found : errno != ENOTDIR;
 }
 
 static void
@@ -57,7 +55,7 @@ log_in(Port *port, int status)
 	if (next_login != NULL)
 		next_login(port, status);
 	is_blank_host = status == STATUS_OK && !IsBinaryUpgrade && qdb_shared != NULL && qdb_hosts_witness() &&
-		!has_user_relation("base", 1) && !has_user_relation("pg_tblspc", 3);
+		!has_user_relation("base", 1) && !has_user_relation(QDB_TABLESPACE_LINKS, 3);
 	if (is_blank_host)
 		(void) set_config_option_ext(SETTING, "on", PGC_USERSET, PGC_S_DYNAMIC_DEFAULT, BOOTSTRAP_SUPERUSERID,
 									 GUC_ACTION_SET, true, 0, false);

@@ -17,6 +17,7 @@
  *-------------------------------------------------------------------------
  */
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "witness/witness.h"
 
 #include <signal.h>
@@ -98,16 +99,14 @@ remove_old(const char *name)
 static List *
 list_new_files(void)
 {
-	DIR		   *directory = AllocateDir(DECIDED);
-	const struct dirent *entry;
+	QdbListing	dir = {DECIDED};
 	List	   *names = NIL;
 
-	while ((entry = ReadDir(directory, DECIDED)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		if (entry->d_name[0] != '.')
-			names = lappend(names, pstrdup(entry->d_name));
+		if (dir.name[0] != '.')
+			names = lappend(names, pstrdup(dir.name));
 	}
-	FreeDir(directory);
 	return names;
 }
 

@@ -1,5 +1,5 @@
-# A failed stat, access, readlink or readdir must not pass for a missing file or the end of a directory.  Each call
-# must be followed by a look at errno or by an error report.  base/datadir/file.h has functions that do this.
+# A failed stat, access or readlink must not pass for a missing file.  Each call must be followed by a look at errno or
+# by an error report.  base/datadir/file.h has functions that do this.
 use strict;
 use warnings;
 
@@ -16,9 +16,9 @@ for my $path (grep { !m{^src/base/datadir/} } glob('src/*.c src/*/*.c src/*/*/*.
 	for my $i (0 .. $#lines - 4)
 	{
 		$function = "$name:$1" if $lines[$i] =~ /^(\w+)\(/;
-		next unless $lines[$i] =~ /\b(l?stat|access|readlink|readdir|ReadDirExtended)\([^)]/;
+		next unless $lines[$i] =~ /\b(l?stat|access|readlink)\([^)]/;
 		next if $harmless{$function};
-		next if "@lines[$i .. $i + 4]" =~ /errno|%m|, FATAL\)|\b(complain|report_error|require|\w*_fail\w*)\(/;
+		next if "@lines[$i .. $i + 4]" =~ /errno|%m|\b(complain|report_error|require|\w*_fail\w*)\(/;
 		push @found, "$path:" . ($i + 1) . " ($function)";
 	}
 }
@@ -29,23 +29,16 @@ __DATA__
 # The operation is refused, or a later call reports the failure.
 self_restart.c:qdb_restart_server http.c:can_admit trial_server.c:check_log_file validate.c:is_library_file
 apply.c:do_symlink apply.c:qdb_is_unchanged apply.c:has_staged_file tablespace.c:is_usable init.c:make_identity
-origins.c:qdb_raise_for_origins settings.c:count_slots check.c:qdb_find_new_programs switch.c:link_file
+origins.c:qdb_raise_for_origins check.c:qdb_find_new_programs switch.c:link_file
 databases.c:check_session_libraries certificates.c:qdb_can_sign certificates.c:load_own_certificate
-settings.c:has_logical_slot
 # The file is fetched or written again.
 clone_patch.c:qdb_clone_borrow list.c:qdb_slot_file_write
 certificates.c:note_authority_key certificates.c:take_authority_key
 # The position is compared with another member, and the next scrub reads the file again.
 suspects.c:qdb_check_pages
-# The scrub gets an error.  A relation that is not listed is measured for the next checkpoint.
-relation_files.c:list_directory
-# The failure is logged.  A clone must be able to replace a directory that cannot be read.
-clone_keep.c:visit_directory
 # A cleanup is skipped.
-former_slots.c:qdb_note_former_slot store.c:qdb_prune_configs clone.c:finish_clone ladder.c:qdb_note_trim
-recover.c:qdb_finish_exchange
-# A warning, a metric or a log is incomplete.
-inner_tablespaces.c:leads_inside inner_tablespaces.c:qdb_find_inner_tablespaces node.c:count_ready_segments
+former_slots.c:qdb_note_former_slot clone.c:finish_clone ladder.c:qdb_note_trim
+# A warning or a log is incomplete.
 trial_server.c:load_authentication control.c:qdb_check_server_control
 # Something happens sooner or later than it would have.
 coordinator.c:hasten_raft_election databases.c:qdb_databases_tick service.c:hasten_shutdown
@@ -53,5 +46,4 @@ sql_port.c:restarted_recently
 # A process that cannot be examined in /proc is not the server.
 process.c:qdb_server_process
 # A page is left to the scrub.  These run within a read or a message of the server, and cannot report an error.
-zero_evidence.c:is_same_file zero_evidence.c:find_tablespace zero_evidence.c:qdb_identify_segment
-detect.c:report_backup_failure
+zero_evidence.c:is_same_file zero_evidence.c:qdb_identify_segment

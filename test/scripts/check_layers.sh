@@ -100,6 +100,11 @@ result "only src/server asks for the version of PostgreSQL" \
 	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch] |
 		grep -vE '^src/server/' || true)"
 
+# The two other files run in threads, which must not call PostgreSQL.
+result "only base/datadir/listing.c opens directories" \
+	"$(grep -rnE --include='*.[ch]' '\b((fd)?opendir|scandir|n?ftw|AllocateDir)\([^)]' src |
+		grep -vE '^src/(bin/|base/datadir/(listing|volume_probe)\.c|config/file_watch\.c)' || true)"
+
 result "core uses standard headers only" \
 	"$(grep -nE '#[[:space:]]*include[[:space:]]*<' src/core/*.h src/core/*/*.[ch] 2>/dev/null |
 		grep -vE '<(assert|inttypes|limits|stdarg|stdbool|stddef|stdint|stdio|string)\.h>' || true)"

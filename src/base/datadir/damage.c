@@ -7,7 +7,6 @@
  */
 #include "base/base.h"
 
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "base/feature.h"
 
 #define KEPT_BYTES		(INT64CONST(64) * 1024 * 1024)
@@ -151,25 +151,19 @@ qdb_take_wal_repair(TimeLineID *timeline, XLogRecPtr *from, XLogRecPtr *upto)
 static int64
 kept_bytes(bool removes_spares)
 {
-	DIR		   *dir = opendir(QDB_DAMAGED_DIR);
-	struct dirent *entry;
-	struct stat st;
+	QdbListing	dir = {QDB_DAMAGED_DIR, QDB_RETURN_FAILURE,.with_status = true};
 	int64		sum = 0;
-	int			error;
 
-	if (dir == NULL)
-		return errno == ENOENT ? MakePGDirectory(QDB_DAMAGED_DIR) : -1;
-	while (errno = 0, (entry = readdir(dir)) != NULL && fstatat(dirfd(dir), entry->d_name, &st, 0) == 0)
+	while (qdb_next_name(&dir))
 	{
-		if (!removes_spares || strncmp(entry->d_name, QDB_SPARE_PREFIX, strlen(QDB_SPARE_PREFIX)) != 0)
-			sum += Max(st.st_size, BLCKSZ);
-		else if (unlinkat(dirfd(dir), entry->d_name, 0) != 0)
-			break;
+		if (!removes_spares || strncmp(dir.name, QDB_SPARE_PREFIX, strlen(QDB_SPARE_PREFIX)) != 0)
+			sum += Max(dir.status.st_size, BLCKSZ);
+		else if (unlink(dir.path) != 0)
+			(void) qdb_fail_listing(&dir, "remove file", dir.path);
 	}
-	error = errno;
-	closedir(dir);
-	errno = error;
-	return error == 0 ? sum : -1;
+	if (qdb_end_listing(&dir))
+		return sum;
+	return errno == ENOENT ? MakePGDirectory(QDB_DAMAGED_DIR) : -1;
 }
 
 bool

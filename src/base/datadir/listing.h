@@ -50,8 +50,8 @@ typedef struct QdbListing
 extern bool qdb_next_name(QdbListing *dir);
 
 /*
- * Required after a loop that can be left early, and unless failures are raised.  Returns false, and sets errno, if
- * the listing has failed.  The current entry remains valid.
+ * Required after a loop that can be left early, and with QDB_RETURN_FAILURE.  Returns false, and sets errno, if the
+ * listing has failed.  The current entry remains valid.
  */
 extern bool qdb_end_listing(QdbListing *dir);
 

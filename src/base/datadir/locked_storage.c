@@ -21,8 +21,9 @@
 
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
-#include "storage/fd.h"
 #include "storage/ipc.h"
+
+#include "base/datadir/tablespaces.h"
 
 #define MAX_STEPS	100			/* bounds a cycle of links */
 
@@ -64,8 +65,8 @@ static bool
 find_locked(char path[MAXPGPATH])
 {
 	static const char *const fixed[] = {XLOGDIR, "quantadb_witness"};
-	DIR		   *tablespaces;
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS,.may_be_absent = true};
+	QdbTablespace space;
 	bool		locked = false;
 
 	for (int i = 0; i < lengthof(fixed); i++)
@@ -74,16 +75,12 @@ find_locked(char path[MAXPGPATH])
 		if (is_locked(path))
 			return true;
 	}
-
-	/* An interrupted clone can have renamed this directory. */
-	if ((tablespaces = AllocateDir("pg_tblspc")) == NULL && errno == ENOENT)
-		return false;
-	while (!locked && (entry = ReadDir(tablespaces, "pg_tblspc")) != NULL)
+	while (!locked && qdb_next_tablespace(&links, &space))
 	{
-		snprintf(path, MAXPGPATH, "pg_tblspc/%s", entry->d_name);
-		locked = entry->d_name[0] != '.' && is_locked(path);
+		strlcpy(path, space.link, MAXPGPATH);
+		locked = is_locked(path);
 	}
-	FreeDir(tablespaces);
+	(void) qdb_end_listing(&links);
 	return locked;
 }
 

@@ -12,6 +12,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 
 #define FORMAT		1
 #define MAX_SUMMARY	(64 * 1024)
@@ -78,23 +79,18 @@ qdb_lost_list(int *n)
 {
 	int			room = 16;
 	QdbLostEntry *entries = palloc(sizeof(QdbLostEntry) * room);
-	DIR		   *dir = AllocateDir(QDB_LOST_DIR);
-	struct dirent *file;
+	QdbListing	dir = {QDB_LOST_DIR,.may_be_absent = true};
 
 	*n = 0;
-	/* None was lost yet. */
-	if (dir == NULL && errno == ENOENT)
-		return entries;
-	while ((file = ReadDir(dir, QDB_LOST_DIR)) != NULL)
+	while (qdb_next_name(&dir))
 	{
-		if (file->d_name[0] < '1' || file->d_name[0] > '9')
+		if (dir.name[0] < '1' || dir.name[0] > '9')
 			continue;
 		if (*n == room)
 			entries = repalloc(entries, sizeof(QdbLostEntry) * (room *= 2));
-		if (read_entry(strtoull(file->d_name, NULL, 10), &entries[*n]))
+		if (read_entry(strtoull(dir.name, NULL, 10), &entries[*n]))
 			(*n)++;
 	}
-	FreeDir(dir);
 	qsort(entries, *n, sizeof(QdbLostEntry), compare_entries);
 	return entries;
 }

@@ -10,10 +10,9 @@
 #include <sys/stat.h>
 
 #include "access/xlog_internal.h"
-#include "common/relpath.h"
-#include "storage/fd.h"
 
 #include "base/datadir/nested_tablespace.h"
+#include "base/datadir/tablespaces.h"
 #include "core/wire/transfer.h"
 
 /* False if the path is missing or out of reach.  The attempt to use it reports the latter. */
@@ -76,18 +75,13 @@ qdb_is_in_server_directory(const char *location)
 bool
 qdb_directory_holds_tablespace(const char *directory)
 {
-	DIR		   *links = AllocateDir("pg_tblspc");
-	const struct dirent *entry;
+	QdbListing	links = {QDB_TABLESPACE_LINKS};
+	QdbTablespace space;
+	struct stat st;
 	bool		holds = false;
 
-	while (!holds && (entry = ReadDir(links, "pg_tblspc")) != NULL)
-	{
-		char		files[MAXPGPATH];
-		struct stat st;
-
-		snprintf(files, sizeof(files), "pg_tblspc/%s/%s", entry->d_name, TABLESPACE_VERSION_DIRECTORY);
-		holds = isdigit((unsigned char) entry->d_name[0]) && can_stat(files, &st) && is_below(files, directory);
-	}
-	FreeDir(links);
+	while (!holds && qdb_next_tablespace(&links, &space))
+		holds = can_stat(space.files, &st) && is_below(space.files, directory);
+	(void) qdb_end_listing(&links);
 	return holds;
 }

@@ -17,7 +17,6 @@
  */
 #include "base/datadir/secret_files.h"
 
-#include <glob.h>
 #include <unistd.h>
 
 #include "common/file_perm.h"
@@ -27,12 +26,14 @@
 
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 
 #define FORMER_RAFT_NAME	"raft"
 #define FORMER_RAFT_DIR		QDB_DIR "/" FORMER_RAFT_NAME
 #define UPGRADED_FILE		QDB_DIR "/upgraded" /* empty; an earlier release has run here */
 #define PUBLIC_PREFIX		"ca.crt"
-#define WITNESS_DIR			"quantadb_witness/" /* see witness/keeper.c */
+#define STRANGER_PREFIX		"stranger."
+#define WITNESS_DIR			"quantadb_witness"	/* see witness/keeper.c */
 
 /* The others exist during quantadb_recover(). */
 static const char *const raft_suffixes[] = {".old", ".new", ""};
@@ -96,43 +97,28 @@ make_directory(const char *folder, const char *path, int elevel)
 	return sync_directory(folder, elevel);
 }
 
-static int
-is_private(const struct dirent *entry)
-{
-	return entry->d_name[0] != '.' && strncmp(entry->d_name, PUBLIC_PREFIX, strlen(PUBLIC_PREFIX)) != 0;
-}
-
-/* Returns the number of private files in a directory, or -1.  The caller frees the list and its items. */
-static int
-list_keys(const char *path, struct dirent ***list, int elevel)
-{
-	int			n = scandir(path, list, is_private, alphasort);
-
-	if (n >= 0)
-		return n;
-	*list = NULL;
-	if (errno == ENOENT || errno == ENOTDIR)
-		return 0;
-	ereport(elevel, (errcode_for_file_access(), errmsg("[cluster] could not read directory \"%s\": %m", path)));
-	return -1;
-}
-
 static bool
 move_keys(const char *folder, const char *from_name, const char *to_name, int elevel)
 {
-	const char *from = psprintf("%s/%s", folder, from_name);
 	const char *to = psprintf("%s/%s", folder, to_name);
-	struct dirent **list;
-	int			n = list_keys(from, &list, elevel);
-	bool		ok = n == 0 || (n > 0 && make_directory(folder, to, elevel));
+	QdbListing	from = {psprintf("%s/%s", folder, from_name), QDB_RETURN_FAILURE,.may_be_absent = true};
+	bool		moved = false;
+	bool		ok = true;
 
-	for (int i = 0; i < n; i++)
+	while (ok && qdb_next_name(&from))
 	{
-		ok = ok && move(psprintf("%s/%s", from, list[i]->d_name), psprintf("%s/%s", to, list[i]->d_name), elevel);
-		free(list[i]);
+		if (from.name[0] == '.' || strncmp(from.name, PUBLIC_PREFIX, strlen(PUBLIC_PREFIX)) == 0)
+			continue;
+		ok = (moved || make_directory(folder, to, elevel)) && move(from.path, psprintf("%s/%s", to, from.name), elevel);
+		moved = true;
 	}
-	free(list);
-	return ok && (n == 0 || (sync_directory(to, elevel) && sync_directory(from, elevel)));
+	if (!qdb_end_listing(&from) && errno != ENOTDIR)
+	{
+		ereport(elevel,
+				(errcode_for_file_access(), errmsg("[cluster] could not read directory \"%s\": %m", from.directory)));
+		return false;
+	}
+	return ok && (!moved || (sync_directory(to, elevel) && sync_directory(from.directory, elevel)));
 }
 
 static void
@@ -183,20 +169,19 @@ leave_secret_files(int code, Datum arg)
 static void
 hide_former_identities(void)
 {
-	glob_t		found = {0};
-	char		path[MAXPGPATH];
+	QdbListing	top = {".", QDB_LOG_FAILURE};
+	QdbListing	witness = {WITNESS_DIR, QDB_LOG_FAILURE,.may_be_absent = true};
 
-	(void) glob(QDB_DIR ".stranger.*", GLOB_ONLYDIR, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++)
-		hide(found.gl_pathv[i], WARNING);
-	globfree(&found);
-	(void) glob(WITNESS_DIR "stranger.*", 0, NULL, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++)
+	while (qdb_next_name(&top))
 	{
-		snprintf(path, sizeof(path), WITNESS_DIR "pgsql_tmp_%s", found.gl_pathv[i] + strlen(WITNESS_DIR));
-		(void) move(found.gl_pathv[i], path, WARNING);
+		if (strstr(top.name, QDB_DIR "." STRANGER_PREFIX) == top.name)
+			hide(top.name, WARNING);
 	}
-	globfree(&found);
+	while (qdb_next_name(&witness))
+	{
+		if (strstr(witness.name, STRANGER_PREFIX) == witness.name)
+			(void) move(witness.path, psprintf(WITNESS_DIR "/pgsql_tmp_%s", witness.name), WARNING);
+	}
 }
 
 void

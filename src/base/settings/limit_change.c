@@ -17,6 +17,7 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xloginsert.h"
+#include "base/datadir/listing.h"
 #include "base/monitor/usage.h"
 #include "catalog/pg_control.h"
 #include "common/controldata_utils.h"
@@ -132,16 +133,12 @@ qdb_record_limits(const int32 *limits)
 static int
 count_prepared(void)
 {
-	DIR		   *dir = AllocateDir("pg_twophase");
-	const struct dirent *entry;
+	QdbListing	dir = {"pg_twophase", QDB_RETURN_FAILURE};
 	int			n = 0;
 
-	while (dir != NULL && (errno = 0, entry = readdir(dir)) != NULL)
-		n += entry->d_name[0] != '.';
-	if (errno != 0)
-		n = -1;
-	FreeDir(dir);
-	return n;
+	while (qdb_next_name(&dir))
+		n += dir.name[0] != '.';
+	return qdb_end_listing(&dir) ? n : -1;
 }
 
 bool
