@@ -100,10 +100,10 @@ result "only src/server asks for the version of PostgreSQL" \
 	"$(grep -nE 'PG_VERSION_NUM|PG_MAJORVERSION' src/*.[ch] src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch] |
 		grep -vE '^src/server/' || true)"
 
-# The two other files run in threads, which must not call PostgreSQL.
+# The programs have no server.  The two other files run in threads, which must not call PostgreSQL.
 result "only base/datadir/listing.c opens directories" \
 	"$(grep -rnE --include='*.[ch]' '\b((fd)?opendir|scandir|n?ftw|AllocateDir)\([^)]' src |
-		grep -vE '^src/(bin/|base/datadir/(listing|volume_probe)\.c|config/file_watch\.c)' || true)"
+		grep -vE '^src/(bin/|operator/|base/datadir/(listing|volume_probe)\.c|config/file_watch\.c)' || true)"
 
 result "core uses standard headers only" \
 	"$(grep -nE '#[[:space:]]*include[[:space:]]*<' src/core/*.h src/core/*/*.[ch] 2>/dev/null |
