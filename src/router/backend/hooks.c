@@ -12,11 +12,9 @@
 
 #include <signal.h>
 
-#include "access/htup_details.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
@@ -31,10 +29,10 @@
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 #include "base/feature.h"
 #include "base/router_pool.h"
+#include "base/statement/functions.h"
 
 static ClientAuthentication_hook_type next_authentication;
 static post_parse_analyze_hook_type next_analyze;
@@ -306,7 +304,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	qdb_supply_before_utility(pstmt->utilityStmt);
 	run_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	qdb_supply_after_utility(kind, pstmt);
-	qdb_track_utility(kind, pstmt, text);
+	qdb_track_utility(tag, pstmt, text);
 	if (qdb_session_splits)
 		qdb_split_after_utility(kind);
 	if (!top_level || depth > 0)
@@ -322,21 +320,14 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 static Oid
 resolve_alias(Oid function)
 {
-	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
 	Oid			builtin = InvalidOid;
-	Form_pg_proc proc;
-	bool		null;
+	QdbFunction class;
 
-	if (!HeapTupleIsValid(tuple))
+	if (function < FirstNormalObjectId)
 		return function;
-	proc = (Form_pg_proc) GETSTRUCT(tuple);
-	if (proc->prolang == INTERNALlanguageId && proc->provolatile == PROVOLATILE_VOLATILE)
-	{
-		Datum		symbol = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosrc, &null);
-
-		builtin = fmgr_internal_function(TextDatumGetCString(symbol));
-	}
-	ReleaseSysCache(tuple);
+	class = qdb_classify_function(function);
+	if (class.language == QDB_LANGUAGE_INTERNAL && class.volatility == PROVOLATILE_VOLATILE)
+		builtin = fmgr_internal_function(qdb_function_symbol(function));
 	return OidIsValid(builtin) ? builtin : function;
 }
 

@@ -42,7 +42,6 @@ extern void qdb_check_query_effects(const PlannedStmt *plan);
 extern void qdb_check_utility_effects(const Node *node);
 extern void qdb_check_function_effects(Oid function);
 extern void qdb_reset_effects(void);
-extern const char *qdb_block_language(const DoStmt *block);
 
 /* ---- overtake.c ---- */
 extern int	qdb_flush_output(void);

@@ -43,7 +43,6 @@ extern void qdb_leave_queue(void);
 /* The rest is for this directory only.  Others reach it through qdb_replay. */
 
 /* ---- replayable.c ---- */
-extern bool qdb_is_plain_command(const Node *node);
 extern bool qdb_is_plain_function(Oid function);
 extern void qdb_check_query_replay(const PlannedStmt *plan);
 extern void qdb_check_triggers_replay(const TriggerDesc *triggers);

@@ -60,12 +60,6 @@ qdb_is_plain_read(const PlannedStmt *plan)
 	return plan->commandType == CMD_SELECT;
 }
 
-bool
-qdb_is_plain_command(const Node *node)
-{
-	return (qdb_statement_traits(node) & QDB_PLAIN) != 0;
-}
-
 /* The hooks see all that a transparent function does, and one that is not volatile promises to do nothing. */
 static bool
 is_transparent_or_stable(Oid function)

@@ -25,6 +25,7 @@
 #include "storage/ipc.h"
 #include "utils/snapmgr.h"
 
+#include "base/statement/traits.h"
 #include "core/router/replay.h"
 #include "server/hooks.h"
 
@@ -275,7 +276,7 @@ static void
 process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
-	if (must_pass(QDB_REPLAY_READS) && !qdb_is_plain_command(pstmt->utilityStmt))
+	if (must_pass(QDB_REPLAY_READS) && (qdb_statement_traits(pstmt->utilityStmt) & QDB_PLAIN) == 0)
 		pass(QDB_REPLAY_READS);
 	next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 }

@@ -32,6 +32,7 @@
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
 
+#include "base/statement/traits.h"
 #include "core/router/carry.h"
 
 /*
@@ -232,32 +233,30 @@ pin_copy(const CopyStmt *copy)
 
 /* Called after a utility command; see qdb_track_utility. */
 void
-qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt)
+qdb_pin_utility(CommandTag tag, const PlannedStmt *pstmt)
 {
-	switch (kind)
+	switch (tag)
 	{
-		case T_CopyStmt:
+		case CMDTAG_COPY:
 			pin_copy((const CopyStmt *) pstmt->utilityStmt);
 			break;
-		case T_DeclareCursorStmt:
+		case CMDTAG_DECLARE_CURSOR:
 			if (((const DeclareCursorStmt *) pstmt->utilityStmt)->options & CURSOR_OPT_HOLD)
 				pins |= QDB_PIN_CURSOR;
 			break;
-		case T_DiscardStmt:
-			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
-			{
-				pins &= ~UNTIL_DISCARD;
-				locks_may_differ = true;
-			}
+		case CMDTAG_DISCARD_ALL:
+			pins &= ~UNTIL_DISCARD;
+			locks_may_differ = true;
 			break;
-		case T_ListenStmt:
+		case CMDTAG_LISTEN:
 			pins |= QDB_PIN_LISTEN;
 			break;
-		case T_LoadStmt:
+		case CMDTAG_LOAD:
 			pins |= QDB_PIN_LIBRARY;
 			break;
 		default:
-			break;
+			if ((qdb_command_traits[tag] & QDB_KNOWN_STATE) == 0)
+				pins |= QDB_PIN_EXTENSION;
 	}
 	recheck = true;
 }

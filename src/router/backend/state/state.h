@@ -11,9 +11,10 @@
 #include "router/backend/session/session.h"
 
 #include "storage/lockdefs.h"
+#include "tcop/cmdtag.h"
 
 /* ---- track.c ---- */
-extern void qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text);
+extern void qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text);
 extern void qdb_undo_login_trigger(void);
 extern void qdb_pin_long_statement(void);
 extern void qdb_track_close(void);
@@ -55,7 +56,7 @@ extern void qdb_pin_before_commit(void);
 extern void qdb_pin_starting_query(const QueryDesc *query);
 extern void qdb_pin_query(const QueryDesc *query);
 extern void qdb_pin_new_relation(Oid oid);
-extern void qdb_pin_utility(NodeTag kind, const PlannedStmt *pstmt);
+extern void qdb_pin_utility(CommandTag tag, const PlannedStmt *pstmt);
 extern void qdb_pin_function(Oid function);
 extern bool qdb_is_slot_function(Oid function);
 extern bool qdb_is_transaction_lock(Oid function);

@@ -19,6 +19,7 @@
 #include "utils/timestamp.h"
 
 #include "base/statement/functions.h"
+#include "base/statement/traits.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
@@ -88,33 +89,22 @@ send_statement(const char *name, const char *text, size_t length)
  * freed pstmt.
  */
 void
-qdb_track_utility(NodeTag kind, const PlannedStmt *pstmt, const char *text)
+qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text)
 {
-	switch (kind)
+	if ((qdb_command_traits[tag] & QDB_NO_STATE) != 0)
+		return;
+	if (tag == CMDTAG_PREPARE)
 	{
-		case T_TransactionStmt:
-		case T_ExecuteStmt:
-		case T_FetchStmt:
-			return;
-		case T_PrepareStmt:
-			text += Max(pstmt->stmt_location, 0);
-			send_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
-			break;
-		case T_DeallocateStmt:
-			text = ((const DeallocateStmt *) pstmt->utilityStmt)->name;
-			send_statement(text != NULL ? text : "", "", 0);
-			break;
-		case T_DiscardStmt:
-			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL)
-				send_statement("", "", 0);
-			if (((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_ALL ||
-				((const DiscardStmt *) pstmt->utilityStmt)->target == DISCARD_SEQUENCES)
-				qdb_forget_lost_values();
-			break;
-		default:
-			break;
+		text += Max(pstmt->stmt_location, 0);
+		send_statement(((const PrepareStmt *) pstmt->utilityStmt)->name, text, pstmt->stmt_len > 0 ? pstmt->stmt_len : strlen(text));
 	}
-	qdb_pin_utility(kind, pstmt);
+	else if (tag == CMDTAG_DEALLOCATE)
+		send_statement(((const DeallocateStmt *) pstmt->utilityStmt)->name, "", 0);
+	else if (tag == CMDTAG_DEALLOCATE_ALL || tag == CMDTAG_DISCARD_ALL)
+		send_statement("", "", 0);
+	if (tag == CMDTAG_DISCARD_ALL || tag == CMDTAG_DISCARD_SEQUENCES)
+		qdb_forget_lost_values();
+	qdb_pin_utility(tag, pstmt);
 	may_have_changed = true;
 }
 
