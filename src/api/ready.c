@@ -23,10 +23,10 @@
 #include "utils/wait_event.h"
 
 #include "api/sql.h"
-#include "base/connect.h"
 #include "base/hosts.h"
 #include "base/problems.h"
 #include "net/channel.h"
+#include "net/connect.h"
 #include "net/tls.h"
 #include "server/wait_event.h"
 

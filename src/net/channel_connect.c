@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/connect.h"
+#include "net/connect.h"
 
 #define USER_TIMEOUT_MS			10000
 

@@ -32,11 +32,11 @@
 #include "storage/pmsignal.h"
 #include "utils/wait_event.h"
 
-#include "base/connect.h"
 #include "base/datadir/datadir.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/symptoms.h"
 #include "cluster/peers/peers.h"
+#include "net/connect.h"
 
 #define LOOK_US				(100 * 1000)
 #define DISK_US				(1000 * 1000)

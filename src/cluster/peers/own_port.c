@@ -20,8 +20,8 @@
 
 #include "postmaster/postmaster.h"
 
-#include "base/connect.h"
 #include "cluster/peers/peers.h"
+#include "net/connect.h"
 
 #define CHECK_US			(10 * 1000 * 1000)
 #define EAGER_US			(500 * 1000)	/* while a change is likely */

@@ -22,8 +22,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/connect.h"
 #include "cluster/peers/peers.h"
+#include "net/connect.h"
 
 #define ATTEMPT_US			INT64CONST(2000000) /* includes a second SYN */
 #define REACHED_US			INT64CONST(5000000) /* pause after a success */

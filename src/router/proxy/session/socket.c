@@ -18,7 +18,7 @@
 #include "port/pg_bswap.h"
 #include "utils/guc.h"
 
-#include "base/connect.h"
+#include "net/connect.h"
 
 #define CHUNK_BYTES		(64 * 1024)
 #define MAX_TLS_STEPS	128			/* in one read; a key update takes a few */

@@ -9,8 +9,8 @@
 
 #include <poll.h>
 
-#include "base/connect.h"
 #include "base/hosts.h"
+#include "net/connect.h"
 
 int
 qdb_begin_connect(const struct sockaddr_storage *address, void (*set_options) (int fd), int *error)

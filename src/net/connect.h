@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_BASE_CONNECT_H
-#define QDB_BASE_CONNECT_H
+#ifndef QDB_NET_CONNECT_H
+#define QDB_NET_CONNECT_H
 
 #include <sys/socket.h>
 
@@ -20,4 +20,4 @@ extern int	qdb_begin_connect(const struct sockaddr_storage *address, void (*set_
 /* The current value of that error, for a connection that was under way. */
 extern int	qdb_connect_result(int fd);
 
-#endif							/* QDB_BASE_CONNECT_H */
+#endif							/* QDB_NET_CONNECT_H */
