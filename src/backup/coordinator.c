@@ -23,7 +23,8 @@
 #include "base/datadir/file.h"
 #include "base/job.h"
 #include "base/settings/limit_change.h"
-#include "cluster/internal.h"
+#include "cluster/peers/peers.h"
+#include "core/state/facts.h"
 
 char	   *qdb_backup_command = NULL;
 int			qdb_backup_interval_s = SECS_PER_DAY;
@@ -93,18 +94,13 @@ look_for_need(void)
 	noted_run = backups.runs;
 }
 
-/* A failed backup is retried at its own pace, and a success that is not recorded yet will end the journal's request. */
+/* A failed backup is retried at its own pace, and a success that is not recorded yet will end the request. */
 static bool
 is_needed(const QdbBackups *backups)
 {
-	static uint64 journal_next = 0;
-	static bool owed = false;
-
-	if (journal_next != qdb_co.state->journal_next)
-		owed = qdb_backup_is_owed(qdb_co.state);
-	journal_next = qdb_co.state->journal_next;
 	return qdb_backup_interval_s > 0 &&
-		(needed || (owed && backups->failures == 0 && last_success.run <= qdb_co.state->backups.runs));
+		(needed ||
+		 (qdb_backup_is_owed(qdb_co.state) && backups->failures == 0 && last_success.run <= qdb_co.state->backups.runs));
 }
 
 /* Between the reload that sets up backups and the restart that turns on archiving, the first one would fail. */
@@ -148,9 +144,7 @@ report_done(uint64 a, uint64 b, bool known, QdbResult result)
 	bool		refused = known && result != QDB_OK && result != QDB_UNCHANGED;
 
 	if (refused && !report_refused)
-		ereport(LOG,
-				(errmsg("[cluster] could not record the result of a backup: %s", qdb_result_text(result)),
-				 errdetail("The result is recorded once every member is reachable and runs QuantaDB 0.3.0 or later.")));
+		ereport(LOG, (errmsg("[cluster] could not record the result of a backup: %s", qdb_result_text(result))));
 	reporting = false;
 	report_refused = refused;
 	next_report_us = known && !refused ? 0 : qdb_co.now_us + REPORT_AGAIN_US;
@@ -281,6 +275,8 @@ qdb_backup_tick(void)
 			start_backup();
 		}
 	}
+	if (qdb_backup_command[0] != '\0' && qdb_backup_interval_s > 0 && qdb_backup_request_is_fading(qdb_co.state))
+		(void) qdb_ask_level(QDB_FACTS_LEVEL);
 	unreported = report_results();
 	qdb_errand_tick();
 	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);

@@ -26,19 +26,6 @@
 static QdbWorker worker = {"quantadb comparison", "qdb_comparison_main", BgWorkerStart_ConsistentState};
 static int64 next_start_us = 0;
 
-static uint64
-newest_damage(void)
-{
-	uint64		number = 0;
-
-	for (uint32 i = 0; i < qdb_co.state->njournal; i++)
-	{
-		if (strcmp(qdb_co.state->journal[i].event, "damage_found") == 0)
-			number = Max(number, qdb_co.state->journal[i].number);
-	}
-	return number;
-}
-
 /* Changes when a streaming standby starts, or a member reports damage.  0 if there is no such standby. */
 static uint64
 identify_standbys(void)
@@ -53,7 +40,7 @@ identify_standbys(void)
 		if (member != NULL && !member->witness && qdb_is_streaming_standby(peer->member))
 			sum += (peer->member << 32) + peer->told_boot;
 	}
-	return sum != 0 ? sum + newest_damage() : 0;
+	return sum != 0 ? sum + qdb_co.state->facts.last_damage : 0;
 }
 
 static bool

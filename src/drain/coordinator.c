@@ -152,8 +152,6 @@ try_request(int slot, const QdbRequest *request, int64 retry_until_us)
 	else if (member == NULL)
 		qdb_refuse_request(slot, ERRCODE_UNDEFINED_OBJECT, psprintf("node \"%s\" does not exist", request->args.drain.node),
 						   "The members are listed in the view quantadb_nodes.");
-	else if (!command.flag && qdb_co.state->level < QDB_DRAIN_LEVEL)
-		qdb_answer_request(slot, 0, "");	/* the command would raise the level for nothing */
 	else if (verdict == QDB_NO_MAJORITY && qdb_co.now_us < retry_until_us)
 		waiters[slot].retry_until_us = retry_until_us;
 	else if (verdict != QDB_OK)

@@ -133,7 +133,7 @@ drive_offer(const QdbSuccession *succession, const QdbFormerMember *node, Offer 
 		if (qdb_co.now_us < offer->next_us)
 			return false;
 		offer->next_us = qdb_co.now_us + RETRY_US;
-		kind = qdb_choose_offer(qdb_co.state, succession->notice.former_id, node, qdb_peer_connected(qdb_mesh_peer(node->id)));
+		kind = qdb_choose_offer(qdb_co.state, node, qdb_peer_connected(qdb_mesh_peer(node->id)));
 		offer->invites = kind == QDB_OFFER_FOLLOW;
 		if (kind == QDB_OFFER_STOP || (offer->invites && qdb_can_sign()))
 			connect_to(succession, node, offer);

@@ -9,7 +9,6 @@
  */
 #include "postgres.h"
 
-#include "cluster/peers/peers.h"
 #include "core/sleep/history.h"
 #include "sleep/sleep.h"
 
@@ -51,34 +50,15 @@ qdb_note_sleep_event(const char *event, const char *reason)
 }
 
 /* A sleep that stayed open in the journal would make a later restart of all servers look like a wake. */
-static void
-end_forgotten_sleep(const char *last)
+void
+qdb_sleep_journal_tick(void)
 {
 	static int64 since_us = 0;
+	const char *last = qdb_last_sleep_event(qdb_co.state);
 
 	if (since_us == 0 || last[0] == '\0' || strcmp(last, QDB_WOKE_EVENT) == 0 || qdb_is_sealed() ||
 		qdb_shared->node_state != QDB_NODE_PRIMARY)
 		since_us = qdb_co.now_us;
 	else if (qdb_co.now_us - since_us > UNRECORDED_US)
 		(void) qdb_note_sleep_event(QDB_WOKE_EVENT, "the servers are running, without the router member");
-}
-
-void
-qdb_sleep_journal_tick(void)
-{
-	static int64 next_us = 0;
-	static bool was_sealed = false;
-	bool		sealed = qdb_is_sealed();
-	const char *last;
-
-	if (qdb_co.now_us < next_us && sealed == was_sealed)
-		return;
-	next_us = qdb_co.now_us + RETRY_US;
-	was_sealed = sealed;
-	last = qdb_last_sleep_event(qdb_co.state);
-	end_forgotten_sleep(last);
-
-	/* A witness is never sealed, so it raises the level only after the first sleep. */
-	if (qdb_is_raft_leader() && (sealed || last[0] != '\0'))
-		(void) qdb_ask_level(QDB_QUIET_WAKE_LEVEL);
 }

@@ -11,7 +11,6 @@
 
 #include "sleep/sleep.h"
 
-#define SLEEP_LEVEL		4		/* release 0.4.0 */
 #define SURVEY_US		INT64CONST(1000000)
 #define SEALING_US		INT64CONST(10000)
 
@@ -82,8 +81,7 @@ qdb_survey_tick(const QdbSleeper *sleeper, bool wanted)
 	{
 		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
 
-		/* An older member would close the connection at an unknown frame. */
-		if (!qdb_co.state->members[i].witness && qdb_peer_connected(peer) && peer->level >= SLEEP_LEVEL)
+		if (!qdb_co.state->members[i].witness && qdb_peer_connected(peer))
 			ask(peer, &question, wanted);
 	}
 }
@@ -96,8 +94,6 @@ judge_member(const QdbSleeper *sleeper, const QdbMember *member, const char **wh
 
 	if (!qdb_peer_connected(peer) || peer->gone || peer->level == 0)
 		*why = "it is unreachable";
-	else if (peer->level < SLEEP_LEVEL)
-		*why = "it runs a version of QuantaDB before 0.4.0";
 	else if (member->witness)
 		return QDB_IDLE;
 	else

@@ -20,6 +20,7 @@
 #include "core/link/link_commands.h"
 #include "core/region/state_swap.h"
 #include "core/election/membership.h"
+#include "core/state/facts.h"
 #include "core/state/level.h"
 #include "core/state/overlap.h"
 #include "core/upgrade/upgrade.h"
@@ -180,19 +181,32 @@ upgrade_commands_keep_their_bytes(void)
 		.attempt = U64(1),.member = U64(2),.old_major = U32(3),.new_major = U32(4),.max_pause_ms = U32(5)
 	};
 	QdbCmdUpgradeStart start = {.attempt = U64(1),.primary = U64(2)};
-	QdbCmdUpgradeFreeze freeze = {.attempt = U64(1),.end_lsn = U64(2)};
+	QdbCmdUpgradeFreeze freeze = {.attempt = U64(1),.end_lsn = U64(2),.carried = U32(3)};
 	QdbCmdUpgradeStaged staged = {.attempt = U64(1),.member = U64(2),.checksum = U32(3)};
 	QdbCmdUpgradeAbort aborted = {.attempt = U64(1),.member = U64(2),.reason = TEXT};
 
 	EXPECT_TYPE(upgrade_ready, ready,.type = 41,.number = U64(1),.member.id = U64(2),
 				.grant.parent_timeline = U32(3),.grant.timeline = U32(4),.grant.lease_ms = U32(5));
 	EXPECT_TYPE(upgrade_start, start,.type = 42,.number = U64(1),.member.id = U64(2));
-	EXPECT_TYPE(upgrade_freeze, freeze,.type = 43,.number = U64(1),.report.end_lsn = U64(2));
+	EXPECT_TYPE(upgrade_freeze, freeze,.type = 43,.number = U64(1),.report.end_lsn = U64(2),
+				.report.last_timeline = U32(3));
 	EXPECT_TYPE(upgrade_staged, staged,.type = 44,.number = U64(1),.member.id = U64(2),.grant.lease_ms = U32(3));
 	EXPECT_TYPE(upgrade_abort, aborted,.type = 45,.number = U64(1),.member.id = U64(2),.text = TEXT);
 }
 
+static void
+facts_keep_their_bytes(void)
+{
+	QdbCmdRelease release = {.carried = U32(1),.step_downs = U64(2),.trouble = U64(3)};
+	QdbCmdHandover handover = {.epoch = U64(1),.target = U64(2),.by_drain = true,.reason = TEXT};
+
+	EXPECT_TYPE(release, release,.type = 7,.report.last_timeline = U32(1),.report.member = U64(2),
+				.report.boot = U64(3));
+	EXPECT_TYPE(handover, handover,.type = 22,.epoch = U64(1),.member.id = U64(2),.grant.opened = true,.text = TEXT);
+}
+
 static const Test tests[] = {
+	TEST(facts_keep_their_bytes),
 	TEST(cluster_commands_keep_their_bytes),
 	TEST(backups_and_swaps_keep_their_bytes),
 	TEST(link_commands_keep_their_bytes),

@@ -51,10 +51,10 @@ static void
 a_drain_needs_the_level_and_survives_a_snapshot(void)
 {
 	begin();
-	s.level = QDB_DRAIN_LEVEL - 1;
+	s.level = 5;
 	drain(2, true);
 	APPLY(QDB_OLD_MEMBERS);
-	s.level = QDB_DRAIN_LEVEL;
+	s.level = 6;
 	APPLY(QDB_OK);
 	APPLY(QDB_UNCHANGED);
 	round_trip_state();

@@ -228,7 +228,7 @@ the_delay_doubles_across_primaries(void)
 		CHECK(count == i && delay_us == seconds[i] * SECOND);
 		for (int k = 0; k < QDB_MAX_JOURNAL; k++)
 			record("sick", QDB_STORAGE_WHY, unix_us);
-		qdb_describe_step_down(text, QDB_LOGINS_WHY ": no library", count, delay_us, STALL);
+		qdb_describe_step_down(text, QDB_LOGINS_WHY ": no library", qdb_number_step_down(count, delay_us, STALL));
 		record("release", text, unix_us += delay_us);
 		record("release", "switchover", unix_us);
 	}
@@ -236,7 +236,7 @@ the_delay_doubles_across_primaries(void)
 	CHECK(qdb_count_step_downs(&s, QDB_TROUBLE_LOGINS, unix_us + 7200 * SECOND, STALL) == 0);
 
 	/* A primary that has lasted begins a new series. */
-	qdb_describe_step_down(text, QDB_LOGINS_WHY, 10, 7200 * SECOND, STALL);
+	qdb_describe_step_down(text, QDB_LOGINS_WHY, qdb_number_step_down(10, 7200 * SECOND, STALL));
 	record("release", text, unix_us);
 	CHECK(qdb_count_step_downs(&s, QDB_TROUBLE_LOGINS, unix_us, STALL) == 1);
 }

@@ -272,7 +272,7 @@ offer(int i, uint32_t place, bool answered)
 	if (target->id == ROUTER_ID)
 		return;
 	node = &nodes[target->id];
-	if (qdb_choose_offer(&successor, FORMER_ID, target, node->membership == IN_SUCCESSOR) != QDB_OFFER_NONE)
+	if (qdb_choose_offer(&successor, target, node->membership == IN_SUCCESSOR) != QDB_OFFER_NONE)
 	{
 		if (!node->up || node->membership != IN_FORMER)
 			return;
@@ -471,16 +471,19 @@ offers_end_only_when_the_node_is_gone(void)
 	QdbFormerMember node = {.id = 30,.incarnation = 130,.name = "n1",.host = "10.0.0.30",.raft_port = 7432};
 
 	set_up(1, 1);
-	CHECK(qdb_choose_offer(&s, OTHER_ID, &node, false) == QDB_OFFER_STOP);
+	CHECK(qdb_choose_offer(&s, &node, false) == QDB_OFFER_STOP);
 	command(QDB_CMD_NOTE);
 	strcpy(c.value, QDB_SUPERSEDED_EVENT);
 	strcpy(c.node, "n1");
-	strcpy(c.text, "stopped in cluster " OTHER_ID);
 	APPLY(QDB_OK);
-	CHECK(qdb_choose_offer(&s, OTHER_ID, &node, false) == QDB_OFFER_NONE);
-	CHECK(qdb_choose_offer(&s, SUCCESSOR_ID, &node, false) == QDB_OFFER_STOP);
+	CHECK(qdb_choose_offer(&s, &node, false) == QDB_OFFER_NONE);
+
+	/* The cluster that the next recovery supersedes can have a member of the same name. */
+	strcpy(c.value, "recover");
+	APPLY(QDB_OK);
+	CHECK(qdb_choose_offer(&s, &node, false) == QDB_OFFER_STOP);
 	strcpy(node.host, "10.0.0.1");
-	CHECK(qdb_choose_offer(&s, SUCCESSOR_ID, &node, false) == QDB_OFFER_NONE);
+	CHECK(qdb_choose_offer(&s, &node, false) == QDB_OFFER_NONE);
 }
 
 static void

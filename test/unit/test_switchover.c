@@ -85,21 +85,6 @@ a_shutdown_blocks_at_once(void)
 }
 
 static void
-only_the_next_epoch_expects_carried_sessions(void)
-{
-	memset(&s, 0, sizeof(s));
-	s.njournal = 1;
-	s.journal[0].epoch = 4;
-	strcpy(s.journal[0].event, "release");
-	qdb_describe_release(s.journal[0].reason, QDB_REASON_SIZE, "switchover", 12);
-	for (s.epoch = 4; s.epoch <= 6; s.epoch++)
-		CHECK(qdb_carried_sessions(&s) == (s.epoch == 5 ? 12 : 0));
-	s.epoch = 5;
-	qdb_describe_release(s.journal[0].reason, QDB_REASON_SIZE, "switchover", 0);
-	CHECK(qdb_carried_sessions(&s) == 0);
-}
-
-static void
 a_lock_holder_gives_up_before_a_rival_can_lock(void)
 {
 	int64_t		limit_us = qdb_carry_limit_us(0);
@@ -115,7 +100,6 @@ static const Test tests[] = {
 	TEST(a_later_transaction_gets_the_whole_grace_too),
 	TEST(an_unrepeatable_transaction_blocks_others_until_it_ends),
 	TEST(a_shutdown_blocks_at_once),
-	TEST(only_the_next_epoch_expects_carried_sessions),
 	TEST(a_lock_holder_gives_up_before_a_rival_can_lock),
 };
 

@@ -10,6 +10,7 @@
 
 #include "cluster/internal.h"
 #include "core/election/readiness.h"
+#include "core/election/step_down.h"
 
 /* ---- lease.c ---- */
 /* Epoch for which this node currently requests a lease, or 0. */
@@ -215,6 +216,9 @@ extern const char *qdb_sql_port_failure(void);
 extern void qdb_handover_turn(void);
 extern void qdb_abort_upgrade(const char *why);
 extern void qdb_give_seat_up(const char *why, bool stuck);
+
+/* The same, as this number in the series of step-downs for a trouble. */
+extern void qdb_give_seat_up_for(QdbTrouble trouble, uint32 number, const char *why, bool stuck);
 
 /* True while this node has stepped down but delays its demotion. */
 extern bool qdb_handover_lingers(void);

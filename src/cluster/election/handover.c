@@ -39,6 +39,7 @@
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
 #include "core/router/carry.h"
+#include "core/state/facts.h"
 #include "core/upgrade/upgrade.h"
 
 #define NEAR_US				(5 * 1000 * 1000)
@@ -79,6 +80,7 @@ static int64 next_release_us;
 static int64 released_us;
 static int64 opened_us;
 static char sickness[QDB_REASON_SIZE];	/* why, without a MOVE; "": with one */
+static QdbCmdRelease release;	/* its trouble goes with sickness */
 static int64 next_sick_us = 0;
 static uint64 upgrade = 0;		/* the attempt that this is for, or 0 */
 static uint64 last_upgrade = 0;
@@ -148,6 +150,7 @@ keep_seat(void)
 	(void) qdb_effects.drain_routed(false);
 	qdb_co.handing_over = false;
 	sickness[0] = '\0';
+	release = (QdbCmdRelease) {0};
 	upgrade = 0;
 	next_sick_us = qdb_co.now_us + SICK_AGAIN_US;
 	go_to(STEP_NONE);
@@ -201,23 +204,22 @@ static void
 propose_release(const QdbGrant *grant, const char *reason)
 {
 	QdbCmdUpgradeFreeze freeze = {.attempt = upgrade,.end_lsn = goal};
-	QdbCommand	command = {.type = QDB_CMD_RELEASE};
-	uint32		ncarried;
+	QdbCommand	command;
 
 	if (qdb_now_us() < next_release_us)
 		return;
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->seat.releasing_epoch = grant->epoch;
 	SpinLockRelease(&qdb_shared->mutex);
-	if (!qdb_effects.send_off_carried(&ncarried))
+	if (!qdb_effects.send_off_carried(&release.carried))
 		return;
 	next_release_us = qdb_now_us() + RELEASE_US;
-	if (upgrade != 0)
-		command = qdb_pack_upgrade_freeze(&freeze);
+	freeze.carried = release.carried;
+	command = upgrade != 0 ? qdb_pack_upgrade_freeze(&freeze) : qdb_pack_release(&release);
 	command.epoch = grant->epoch;
 	command.grant = *grant;
 	command.since_us = qdb_co.fenced_unix_us;
-	qdb_describe_release(command.text, sizeof(command.text), reason, ncarried);
+	qdb_describe_release(command.text, sizeof(command.text), reason, release.carried);
 	(void) qdb_propose(&command, NULL, 0, 0);
 }
 
@@ -364,14 +366,14 @@ catch_up(const QdbMove *move)
 }
 
 /*
- * qdb_give_seat_up
+ * qdb_give_seat_up_for
  *		This node is sick and another can take the seat.
  *
  * stuck: WAL does not reach the disk.  Strict reads end with the fence here, not
  * with the next turn: the RELEASE lets the others go on without a wait (I9).
  */
 void
-qdb_give_seat_up(const char *why, bool stuck)
+qdb_give_seat_up_for(QdbTrouble trouble, uint32 number, const char *why, bool stuck)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 
@@ -380,11 +382,18 @@ qdb_give_seat_up(const char *why, bool stuck)
 		return;
 	ereport(LOG, (errmsg("[failover] stepping down as primary: %s", why)));
 	strlcpy(sickness, why, sizeof(sickness));
+	release = (QdbCmdRelease) {.trouble = trouble,.step_downs = number};
 	epoch = grant->epoch;
 	begin_freeze();
 	pg_atomic_write_u64(&qdb_shared->seat.lease_until, 0);
 	if (stuck)
 		go_to(STEP_RELEASE);
+}
+
+void
+qdb_give_seat_up(const char *why, bool stuck)
+{
+	qdb_give_seat_up_for(0, 0, why, stuck);
 }
 
 static bool

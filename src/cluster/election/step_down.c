@@ -23,7 +23,7 @@ typedef struct Tenure
 
 static Tenure tenure;
 
-/* The journal is read at the beginning, because the trouble itself can push the entry out of it. */
+/* The counts are those of the beginning, because a series ends as time passes. */
 bool
 qdb_watch_tenure(void)
 {
@@ -75,8 +75,10 @@ qdb_consider_step_down(QdbTrouble trouble, const char *why, bool hangs)
 		return;
 	if (left_us <= 0)
 	{
-		qdb_describe_step_down(text, why, tenure.step_downs[trouble], tenure_us, stall_us);
-		qdb_give_seat_up(text, hangs);
+		uint32		number = qdb_number_step_down(tenure.step_downs[trouble], tenure_us, stall_us);
+
+		qdb_describe_step_down(text, why, number);
+		qdb_give_seat_up_for(trouble, number, text, hangs);
 	}
 	else if (!tenure.logged[trouble])
 	{

@@ -13,6 +13,7 @@
 
 #include <string.h>
 
+#include "core/state/facts.h"
 #include "core/state/state_internal.h"
 
 #define MINUTE_US	(INT64_C(60) * 1000 * 1000)
@@ -63,20 +64,19 @@ qdb_timed_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t 
 	return has_passed(backups->success_us, since_start_us + interval_us - step_us, now_us);
 }
 
-/* This goes by the order of the entries, because their times come from different clocks. */
+/* This goes by the order of the events, because their times come from different clocks. */
 bool
 qdb_backup_is_owed(const QdbState *state)
 {
-	for (uint64_t age = 0; age < state->njournal; age++)
-	{
-		const char *event = state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL].event;
+	return state->facts.backup_request != 0;
+}
 
-		if (strcmp(event, "backup") == 0)
-			return false;
-		if (strcmp(event, QDB_BACKUP_NEEDED_EVENT) == 0 || strcmp(event, "archive_gap") == 0)
-			return true;
-	}
-	return false;
+/* A backup that has failed is retried without a request. */
+bool
+qdb_backup_request_is_fading(const QdbState *state)
+{
+	return state->level < QDB_FACTS_LEVEL && qdb_backup_is_owed(state) && state->backups.failures == 0 &&
+		state->journal_next - state->facts.backup_request > QDB_MAX_JOURNAL * 3 / 4;
 }
 
 int64_t

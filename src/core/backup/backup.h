@@ -25,8 +25,11 @@ extern bool qdb_timed_backup_is_due(const QdbBackups *backups, int64_t interval_
 
 #define QDB_BACKUP_NEEDED_EVENT		"backup_needed"
 
-/* Does the journal say that the archive needs a new backup, and none has succeeded since? */
+/* Has the archive needed a new backup, and none has succeeded since? */
 extern bool qdb_backup_is_owed(const QdbState *state);
+
+/* Will that soon be forgotten, unless the cluster is raised to QDB_FACTS_LEVEL? */
+extern bool qdb_backup_request_is_fading(const QdbState *state);
 
 /* Parses "HH:MM".  Returns microseconds after midnight, or -1. */
 extern int64_t qdb_parse_time_of_day(const char *text);

@@ -10,15 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/state/facts.h"
 #include "core/state/state_internal.h"
 
 #define FIRST_DELAY_US		INT64_C(5000000)
 #define MAX_DOUBLINGS		6
 
 #define OTHERS_HINT			"The view quantadb_problems shows what is wrong with the other nodes."
-
-/* The journal is searched for this text. */
-#define HANDOVER_REASON		"the primary is drained"
 
 static bool
 is_candidate(const QdbMember *member)
@@ -169,39 +167,22 @@ qdb_judge_drain(const QdbState *state, const QdbLeaderView *view, const QdbMembe
 	return refuse(QDB_NO_MAJORITY, hint, OTHERS_HINT);
 }
 
-/* The journal has the count, because a switchover that fails late restarts this node and can elect it again. */
-static uint32_t
-count_attempts(const QdbState *state, const QdbMember *self, const QdbJournalEntry **last)
-{
-	uint32_t	n = 0;
-
-	for (uint32_t age = 0; age < state->njournal; age++)
-	{
-		const QdbJournalEntry *entry = &state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL];
-
-		if (strcmp(entry->event, "drain") == 0 && strcmp(entry->node, self->name) == 0)
-			break;
-		if (strcmp(entry->event, "switchover") == 0 && strcmp(entry->reason, HANDOVER_REASON) == 0 && n++ == 0)
-			*last = entry;
-	}
-	return n;
-}
-
 /* Each attempt can pause writes, so the delay doubles.  A time in the future is that of a wrong clock. */
 static bool
-is_too_early(const QdbJournalEntry *last, uint32_t attempts, int64_t unix_us)
+is_too_early(const QdbSeries *attempts, int64_t unix_us)
 {
-	int64_t		delay_us = FIRST_DELAY_US << (attempts <= MAX_DOUBLINGS ? attempts - 1 : MAX_DOUBLINGS);
+	int64_t		delay_us = FIRST_DELAY_US << (attempts->count <= MAX_DOUBLINGS ? attempts->count - 1 : MAX_DOUBLINGS);
 
-	return last->time_us <= unix_us && last->time_us > unix_us - delay_us;
+	return attempts->last_us <= unix_us && attempts->last_us > unix_us - delay_us;
 }
 
+/* The state counts the attempts, because a switchover that fails late restarts this node and can elect it again. */
 bool
 qdb_plan_handover(const QdbState *state, const QdbLeaderView *view, QdbCommand *move, char *why)
 {
-	const QdbJournalEntry *last = NULL;
-	uint32_t	attempts = count_attempts(state, qdb_member_by_id(state, view->self), &last);
-	const QdbMember *target = choose_successor(state, view, view->self, last != NULL ? last->node : "", why);
+	const QdbSeries *attempts = &state->facts.handovers;
+	const char *tried = attempts->count > 0 ? state->facts.handover_target : "";
+	const QdbMember *target = choose_successor(state, view, view->self, tried, why);
 	QdbResult	operation = state->swap.active ? QDB_SWAPPING : state->operations.restart.active ? QDB_RESTARTING :
 		state->upgrade.phase != QDB_UPGRADE_IDLE ? QDB_UPGRADING : QDB_OK;
 
@@ -209,12 +190,15 @@ qdb_plan_handover(const QdbState *state, const QdbLeaderView *view, QdbCommand *
 		snprintf(why, QDB_REASON_SIZE, "a switchover is in progress");
 	else if (operation != QDB_OK)
 		snprintf(why, QDB_REASON_SIZE, "%s", qdb_result_text(operation));
-	else if (target != NULL && last != NULL && is_too_early(last, attempts, view->unix_us))
+	else if (target != NULL && attempts->count > 0 && is_too_early(attempts, view->unix_us))
 		snprintf(why, QDB_REASON_SIZE, "the switchover will be tried again, see quantadb_journal");
 	else if (target != NULL)
 	{
-		*move = (QdbCommand) {.type = QDB_CMD_MOVE,.epoch = state->epoch,.text = HANDOVER_REASON};
-		move->member.id = target->id;
+		QdbCmdHandover handover = {
+			.epoch = state->epoch,.target = target->id,.by_drain = true,.reason = "the primary is drained"
+		};
+
+		*move = qdb_pack_handover(&handover);
 		snprintf(why, QDB_REASON_SIZE, "a switchover is in progress");
 		return true;
 	}

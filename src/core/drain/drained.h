@@ -13,8 +13,6 @@
 
 #include "core/election/failover.h"
 
-#define QDB_DRAIN_LEVEL		6
-
 /*
  * May this member be drained now?  Returns QDB_OK, or a refusal with why and a hint, which have QDB_REASON_SIZE bytes.
  * Any node's view will do.

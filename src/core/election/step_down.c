@@ -8,7 +8,6 @@
 #include "core/election/step_down.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "core/election/health.h"
 #include "core/election/steps.h"
@@ -18,16 +17,7 @@
 #define MAX_DOUBLINGS	6
 #define SERIES_GAP		(2 * FIRST_DELAY << MAX_DOUBLINGS)
 
-#define SERIES_TEXT		"; consecutive step-downs: "
-
-static const char *const first_words[QDB_NTROUBLES] = {
-	[QDB_TROUBLE_WAL] = QDB_WAL_WHY,
-	[QDB_TROUBLE_POSTMASTER] = QDB_POSTMASTER_WHY,
-	[QDB_TROUBLE_STORAGE] = QDB_STORAGE_WHY,
-	[QDB_TROUBLE_LOGINS] = QDB_LOGINS_WHY,
-	[QDB_TROUBLE_COMMITS] = QDB_COMMITS_WHY,
-	[QDB_TROUBLE_PACKET_LOSS] = QDB_PACKET_LOSS_WHY
-};
+_Static_assert(QDB_NTROUBLES == QDB_MAX_TROUBLES, "a new trouble needs a place in snapshots");
 
 /* Would this voter acknowledge the commits of another primary? */
 static bool
@@ -62,24 +52,13 @@ qdb_others_do_better(const QdbState *state, const QdbLeaderView *view, const Qdb
 	return (is_awaited || trouble != QDB_TROUBLE_COMMITS) && qdb_health_gives_up(state, &better, quorum >= flush);
 }
 
-/* The entry has the time of another clock.  An error there can only end the series, or prolong it once. */
+/* The series has the time of another clock.  An error there can only end the series, or prolong it once. */
 uint32_t
 qdb_count_step_downs(const QdbState *state, QdbTrouble trouble, int64_t unix_us, int64_t stall_us)
 {
-	for (uint32_t age = 0; age < state->njournal; age++)
-	{
-		const QdbJournalEntry *entry = &state->journal[(state->journal_next - 2 - age) % QDB_MAX_JOURNAL];
-		const char *series = strstr(entry->reason, SERIES_TEXT);
-		unsigned	count;
+	const QdbSeries *series = &state->facts.step_downs[trouble];
 
-		if (strcmp(entry->event, "release") != 0 ||
-			strncmp(entry->reason, first_words[trouble], strlen(first_words[trouble])) != 0)
-			continue;
-		if (entry->time_us < unix_us - SERIES_GAP * stall_us)
-			return 0;
-		return series != NULL && sscanf(series, SERIES_TEXT "%6u", &count) == 1 ? count : 1;
-	}
-	return 0;
+	return series->last_us < unix_us - SERIES_GAP * stall_us ? 0 : series->count;
 }
 
 int64_t
@@ -88,11 +67,17 @@ qdb_step_down_delay_us(uint32_t count, int64_t stall_us)
 	return count == 0 ? 0 : FIRST_DELAY * stall_us << (count <= MAX_DOUBLINGS ? count - 1 : MAX_DOUBLINGS);
 }
 
-void
-qdb_describe_step_down(char text[QDB_REASON_SIZE], const char *why, uint32_t count, int64_t tenure_us, int64_t stall_us)
+uint32_t
+qdb_number_step_down(uint32_t count, int64_t tenure_us, int64_t stall_us)
 {
-	if (count == 0 || tenure_us > SERIES_GAP * stall_us)
+	return tenure_us > SERIES_GAP * stall_us ? 1 : count + 1;
+}
+
+void
+qdb_describe_step_down(char text[QDB_REASON_SIZE], const char *why, uint32_t number)
+{
+	if (number == 1)
 		snprintf(text, QDB_REASON_SIZE, "%s", why);
 	else
-		snprintf(text, QDB_REASON_SIZE, "%.200s" SERIES_TEXT "%u", why, (unsigned) count + 1);
+		snprintf(text, QDB_REASON_SIZE, "%.200s; consecutive step-downs: %u", why, (unsigned) number);
 }

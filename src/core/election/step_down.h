@@ -4,8 +4,8 @@
  *		Decide whether a primary that cannot do its work steps down.
  *
  * It does so only if the others can do better, by their own account.  They may be wrong, so a successor that has the
- * same trouble must keep its role for a while, and each further one for twice as long.  The journal records each
- * step-down with its trouble and its number in the series, so the back-off survives restarts and holds on all nodes.
+ * same trouble must keep its role for a while, and each further one for twice as long.  The replicated state counts
+ * the step-downs for each trouble, so the back-off survives restarts and holds on all nodes.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,6 +14,7 @@
 
 #include "core/election/failover.h"
 
+/* The numbers are stored. */
 typedef enum QdbTrouble
 {
 	QDB_TROUBLE_WAL,
@@ -25,9 +26,7 @@ typedef enum QdbTrouble
 	QDB_NTROUBLES
 } QdbTrouble;
 
-/* The reason for a step-down begins with these words, also in the journals of other releases. */
-#define QDB_WAL_WHY			"WAL writes"
-#define QDB_POSTMASTER_WHY	"the postmaster"
+/* The reason for a step-down begins with these words (core/state/facts_of_journal.c). */
 #define QDB_STORAGE_WHY		"storage is failing"
 #define QDB_LOGINS_WHY		"logins fail"
 #define QDB_COMMITS_WHY		"commits cannot complete"
@@ -51,8 +50,10 @@ extern uint32_t qdb_count_step_downs(const QdbState *state, QdbTrouble trouble, 
 /* For how long the next primary must keep its role after that many. */
 extern int64_t qdb_step_down_delay_us(uint32_t count, int64_t stall_us);
 
-/* The text for the journal, from a primary that has had its role for tenure_us. */
-extern void qdb_describe_step_down(char text[QDB_REASON_SIZE], const char *why, uint32_t count, int64_t tenure_us,
-								   int64_t stall_us);
+/* The number in the series of a step-down after that many, by a primary that has had its role for tenure_us. */
+extern uint32_t qdb_number_step_down(uint32_t count, int64_t tenure_us, int64_t stall_us);
+
+/* The text for the journal. */
+extern void qdb_describe_step_down(char text[QDB_REASON_SIZE], const char *why, uint32_t number);
 
 #endif							/* QDB_CORE_STEP_DOWN_H */

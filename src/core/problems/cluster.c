@@ -147,15 +147,14 @@ judge_drain(const QdbClusterFacts *facts, const QdbMember *member, QdbProblemLis
 
 /* An entry whose outcome was unknown to its proposer can be in the journal twice, with the same time. */
 static int
-count_events(const QdbClusterFacts *facts, const char *event, int64_t within_us, int64_t after_us)
+count_events(const QdbClusterFacts *facts, const char *event, int64_t within_us)
 {
 	const QdbJournalEntry *journal = facts->state->journal;
 	int			n = 0;
 
 	for (int i = 0; i < QDB_MAX_JOURNAL; i++)
 	{
-		bool		counts = strcmp(journal[i].event, event) == 0 && journal[i].time_us > after_us &&
-			is_recent(facts, journal[i].time_us, within_us);
+		bool		counts = strcmp(journal[i].event, event) == 0 && is_recent(facts, journal[i].time_us, within_us);
 
 		for (int j = 0; counts && j < i; j++)
 			counts = journal[j].time_us != journal[i].time_us || strcmp(journal[j].event, event) != 0;
@@ -180,8 +179,8 @@ static void
 judge_history(const QdbClusterFacts *facts, QdbProblemList *list)
 {
 	const QdbState *state = facts->state;
-	int			fences = count_events(facts, "fence", FENCES_US, 0);
-	int			elections = count_events(facts, "open_epoch", ELECTIONS_US, 0);
+	int			fences = count_events(facts, "fence", FENCES_US);
+	int			elections = count_events(facts, "open_epoch", ELECTIONS_US);
 
 	if (fences >= FENCES)
 		qdb_add_problem(list, QDB_PROBLEM_REPEATED_FENCING, 0, NULL,
@@ -192,7 +191,8 @@ judge_history(const QdbClusterFacts *facts, QdbProblemList *list)
 						"there were %s%d elections in the last hour", qualify_count(facts, ELECTIONS_US), elections);
 	if (state->epoch > 1 && is_recent(facts, state->last_open_us, QDB_NOTICE_US))
 		qdb_add_problem(list, QDB_PROBLEM_RECENT_ELECTION, 0, NULL, "a primary has just been elected");
-	if (count_events(facts, "archive_gap", ARCHIVE_GAP_US, state->backups.success_us) > 0)
+	if (state->facts.archive_gap_us > state->backups.success_us &&
+		is_recent(facts, state->facts.archive_gap_us, ARCHIVE_GAP_US))
 		qdb_add_problem(list, QDB_PROBLEM_ARCHIVE_GAP, 0, NULL,
 						"a failover in the last day left a gap in the WAL archive");
 }

@@ -210,27 +210,24 @@ qdb_list_former_members(QdbSuccession *succession, const QdbState *former, const
 	}
 }
 
-/* A stopped node closes its port, so the other issuers learn of it from the journal. */
+/* A stopped node closes its port, so the other issuers learn of it from the replicated state. */
 static bool
-has_stopped(const QdbState *state, const char *former_id, const QdbFormerMember *node)
+has_stopped(const QdbState *state, const QdbFormerMember *node)
 {
-	for (uint32_t i = 0; i < QDB_MAX_JOURNAL; i++)
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		const QdbJournalEntry *entry = &state->journal[i];
-
-		if (strcmp(entry->event, QDB_SUPERSEDED_EVENT) == 0 && strcmp(entry->node, node->name) == 0 &&
-			strstr(entry->reason, former_id) != NULL)
+		if (strcmp(state->facts.stopped[i], node->name) == 0)
 			return true;
 	}
 	return false;
 }
 
 QdbOffer
-qdb_choose_offer(const QdbState *state, const char *former_id, const QdbFormerMember *node, bool connected)
+qdb_choose_offer(const QdbState *state, const QdbFormerMember *node, bool connected)
 {
 	const QdbMember *same = qdb_member_by_id(state, node->id);
 
-	if (has_stopped(state, former_id, node))
+	if (has_stopped(state, node))
 		return QDB_OFFER_NONE;
 	if (same != NULL && same->incarnation == node->incarnation)
 		return connected ? QDB_OFFER_NONE : QDB_OFFER_FOLLOW;

@@ -157,7 +157,7 @@ typedef enum QdbOffer
 extern void qdb_list_former_members(QdbSuccession *succession, const QdbState *former, const QdbMember *self);
 
 /* The state is the successor's.  connected: the node has connected as a member of the successor. */
-extern QdbOffer qdb_choose_offer(const QdbState *state, const char *former_id, const QdbFormerMember *node, bool connected);
+extern QdbOffer qdb_choose_offer(const QdbState *state, const QdbFormerMember *node, bool connected);
 
 /* Lists the successor's members in the notice, except the one with this ID. */
 extern void qdb_list_successor_members(QdbNotice *notice, const QdbState *state, uint64_t except);

@@ -8,10 +8,6 @@
 #include "core/router/carry.h"
 
 #include <stdio.h>
-#include <string.h>
-
-/* The next primary parses this text.  If it finds no count, it accepts no carried session. */
-#define CARRIED_TEXT	"; sessions moving with LISTEN or advisory locks: "
 
 #define MIN_LIMIT_MS	1000
 
@@ -27,23 +23,13 @@ qdb_describe_release(char *text, size_t size, const char *reason, uint32_t ncarr
 	if (ncarried == 0)
 		snprintf(text, size, "%s", reason);
 	else
-		snprintf(text, size, "%s" CARRIED_TEXT "%u", reason, (unsigned int) ncarried);
+		snprintf(text, size, "%s; sessions moving with LISTEN or advisory locks: %u", reason, (unsigned int) ncarried);
 }
 
 uint32_t
 qdb_carried_sessions(const QdbState *state)
 {
-	for (uint32_t i = 0; i < state->njournal; i++)
-	{
-		const QdbJournalEntry *entry = &state->journal[i];
-		const char *text = strstr(entry->reason, CARRIED_TEXT);
-		unsigned int count;
-
-		if (entry->epoch + 1 == state->epoch && strcmp(entry->event, "release") == 0 &&
-			text != NULL && sscanf(text, CARRIED_TEXT "%u", &count) == 1)
-			return count;
-	}
-	return 0;
+	return state->facts.carried_epoch + 1 == state->epoch ? state->facts.carried : 0;
 }
 
 int64_t

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * history.h
- *		What the journal says about the sleeps of a cluster.
+ *		What the replicated state says about the sleeps of a cluster.
  *
- * The router member adds these events as plain notes.  The replicated state has no other record of a sleep.
+ * The router member adds these events as plain notes, and QdbFacts keeps what follows from them.
  *
  *-------------------------------------------------------------------------
  */

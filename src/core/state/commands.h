@@ -24,7 +24,7 @@ COMMAND(REPORT, qdb_apply_report, 1)
 COMMAND(SEAT, qdb_apply_seat, 1)
 /* grant.{epoch,holder,incarnation,boot} */
 COMMAND(GATE_OPEN, qdb_apply_holder_step, 1)
-/* same fields: the primary steps down */
+/* same fields, and those of facts.h: the primary steps down */
 COMMAND(RELEASE, qdb_apply_holder_step, 1)
 /* member (id = next_member_id), token */
 COMMAND(MEMBER_ADD, qdb_apply_member_add, 1)
@@ -57,7 +57,10 @@ COMMAND(MEMBER_LOST, qdb_apply_presence, 1)
 COMMAND(MEMBER_BACK, qdb_apply_presence, 1)
 /* value = URL, number */
 COMMAND(WEBHOOK_TOLD, qdb_apply_webhook_told, 1)
-/* epoch = current epoch, member.id = target, flag = force; target 0 cancels, with the reason in text */
+/*
+ * epoch = current epoch, member.id = target, flag = force; target 0 cancels, with the reason in text; a drained
+ * primary's is in facts.h
+ */
 COMMAND(MOVE, qdb_apply_move, 1)
 /* epoch, member.id = receiver of the WAL, grant.holder = sender */
 COMMAND(DONATE, qdb_apply_donate, 1)

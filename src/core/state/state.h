@@ -37,6 +37,9 @@
 #define QDB_MAX_LINKS			64
 #define QDB_MAX_LINK_TOKENS		64
 #define QDB_MAX_JOURNAL			128 /* newest kept */
+#define QDB_MAX_WAKES			64	/* newest kept */
+#define QDB_MAX_TROUBLES		6
+#define QDB_EVENT_SIZE			32
 #define QDB_NAME_SIZE			64	/* with the terminating zero */
 #define QDB_HOST_SIZE			128
 #define QDB_REASON_SIZE			256
@@ -176,7 +179,7 @@ typedef struct QdbJournalEntry
 	uint64_t	number;			/* 1, 2, ... */
 	int64_t		time_us;		/* Unix time at the proposer */
 	uint64_t	epoch;
-	char		event[32];		/* "seat", "open_epoch", "join", ... */
+	char		event[QDB_EVENT_SIZE];	/* "seat", "open_epoch", "join", ... */
 	char		node[QDB_NAME_SIZE];
 	char		reason[QDB_REASON_SIZE];
 } QdbJournalEntry;
@@ -258,6 +261,39 @@ typedef struct QdbClusterLinks
 	uint8_t		seal_key[QDB_SECRET_HASH_SIZE];
 } QdbClusterLinks;
 
+/* Attempts that follow each other with a growing delay. */
+typedef struct QdbSeries
+{
+	uint32_t	count;
+	int64_t		last_us;		/* Unix time at the proposer */
+} QdbSeries;
+
+/* See core/sleep/history.h. */
+typedef struct QdbSleeps
+{
+	char		event[QDB_EVENT_SIZE];	/* the newest; empty if it never slept */
+	uint64_t	epoch;			/* of that event */
+	bool		election_is_noted;	/* an election has had an entry since */
+	int64_t		woke_us;		/* Unix time at which this wake began, or 0 */
+	int64_t		wakes_us[QDB_MAX_WAKES];	/* lengths, newest first; then 0 */
+	bool		has_forgotten;	/* there may have been earlier wakes */
+} QdbSleeps;
+
+/* See facts.h. */
+typedef struct QdbFacts
+{
+	uint32_t	carried;		/* sessions that the primary of carried_epoch sent to the next one */
+	uint64_t	carried_epoch;
+	QdbSeries	step_downs[QDB_MAX_TROUBLES];	/* by QdbTrouble */
+	QdbSeries	handovers;		/* by drained primaries, since the last drain */
+	char		handover_target[QDB_NAME_SIZE]; /* of the last of them */
+	char		stopped[QDB_MAX_MEMBERS][QDB_NAME_SIZE];	/* members of the superseded cluster; then empty */
+	uint64_t	backup_request; /* journal number; 0 if a backup has succeeded since */
+	int64_t		archive_gap_us; /* Unix time of the last one, or 0 */
+	uint64_t	last_damage;	/* journal number, or 0 */
+	QdbSleeps	sleeps;
+} QdbFacts;
+
 typedef struct QdbState
 {
 	char		cluster_id[QDB_CLUSTER_ID_SIZE];	/* empty: not initialized */
@@ -329,6 +365,7 @@ typedef struct QdbState
 	uint64_t	journal_next;	/* number of the next entry */
 	uint32_t	njournal;		/* journal[(number - 1) % QDB_MAX_JOURNAL] */
 	QdbJournalEntry journal[QDB_MAX_JOURNAL];
+	QdbFacts	facts;
 } QdbState;
 
 /* QDB_CMD_INIT, ...: see commands.h. */

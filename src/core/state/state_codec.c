@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "core/link/cluster_link.h"
+#include "core/state/facts.h"
 #include "core/state/level.h"
 #include "core/wire/walk.h"
 
@@ -427,6 +428,45 @@ walk_operation_records(QdbWalker *w, QdbOperations *operations)
 	}
 }
 
+static void
+walk_series(QdbWalker *w, QdbSeries *series)
+{
+	qdb_walk_u32(w, &series->count);
+	qdb_walk_i64(w, &series->last_us);
+}
+
+static void
+walk_sleeps(QdbWalker *w, QdbSleeps *sleeps)
+{
+	qdb_walk_text(w, sleeps->event, sizeof(sleeps->event));
+	qdb_walk_u64(w, &sleeps->epoch);
+	qdb_walk_bool(w, &sleeps->election_is_noted);
+	qdb_walk_i64(w, &sleeps->woke_us);
+	for (int i = 0; i < QDB_MAX_WAKES; i++)
+	{
+		qdb_walk_i64(w, &sleeps->wakes_us[i]);
+		w->bad |= sleeps->wakes_us[i] < 0;
+	}
+	qdb_walk_bool(w, &sleeps->has_forgotten);
+}
+
+static void
+walk_facts(QdbWalker *w, QdbFacts *facts)
+{
+	qdb_walk_u32(w, &facts->carried);
+	qdb_walk_u64(w, &facts->carried_epoch);
+	for (int i = 0; i < QDB_MAX_TROUBLES; i++)
+		walk_series(w, &facts->step_downs[i]);
+	walk_series(w, &facts->handovers);
+	qdb_walk_text(w, facts->handover_target, sizeof(facts->handover_target));
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+		qdb_walk_text(w, facts->stopped[i], sizeof(facts->stopped[i]));
+	qdb_walk_u64(w, &facts->backup_request);
+	qdb_walk_i64(w, &facts->archive_gap_us);
+	qdb_walk_u64(w, &facts->last_damage);
+	walk_sleeps(w, &facts->sleeps);
+}
+
 /*
  * What 0.1.0 does not know stands behind all that it reads, and only once the cluster has no
  * such member any more.  The filling at the end is shorter than the level.
@@ -459,6 +499,8 @@ walk_later(QdbWalker *w, QdbState *s)
 		walk_operation_records(w, &s->operations);
 	for (uint32_t i = 0; level >= 6 && i < s->nmembers && i < QDB_MAX_MEMBERS; i++)
 		qdb_walk_i64(w, &s->members[i].drained_us);
+	if (level >= QDB_FACTS_LEVEL)
+		walk_facts(w, &s->facts);
 }
 
 static void
@@ -497,5 +539,9 @@ qdb_state_decode(const uint8_t *buf, size_t len, QdbState *state)
 
 	memset(state, 0, sizeof(*state));
 	walk_state(&w, state);
-	return finish(&w, NULL);
+	if (!finish(&w, NULL))
+		return false;
+	if (state->level < QDB_FACTS_LEVEL)
+		qdb_read_facts_of_journal(state);
+	return true;
 }

@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+#include "core/state/facts.h"
+
 void
 qdb_copy_text(char *target, size_t target_size, const char *source, size_t source_size)
 {
@@ -109,6 +111,10 @@ qdb_add_journal(QdbState *state, const QdbCommand *command, const char *event,
 		qdb_copy_text(entry->reason, sizeof(entry->reason), default_reason, QDB_REASON_SIZE);
 	if (state->njournal < QDB_MAX_JOURNAL)
 		state->njournal++;
+	if (state->level >= QDB_FACTS_LEVEL)
+		qdb_add_facts(&state->facts, entry, command);
+	else
+		qdb_read_facts_of_journal(state);
 }
 
 const char *

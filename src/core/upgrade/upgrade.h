@@ -36,7 +36,8 @@ QDB_TYPED_COMMAND(QdbCmdUpgradeStart, QDB_CMD_UPGRADE_START, QDB_UPGRADE_START_F
 /* The command also has the fields of RELEASE. */
 #define QDB_UPGRADE_FREEZE_FIELDS(FIELD) \
 	FIELD(attempt, number) \
-	FIELD(end_lsn, report.end_lsn) /* of the primary's WAL */
+	FIELD(end_lsn, report.end_lsn) /* of the primary's WAL */ \
+	FIELD(carried, report.last_timeline) /* as in QdbCmdRelease */
 QDB_TYPED_COMMAND(QdbCmdUpgradeFreeze, QDB_CMD_UPGRADE_FREEZE, QDB_UPGRADE_FREEZE_FIELDS,
 				  qdb_pack_upgrade_freeze, qdb_unpack_upgrade_freeze);
 
