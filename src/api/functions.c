@@ -125,22 +125,6 @@ adds_api_token(const QdbRequest *request)
 }
 
 /* What helps after a refusal that says nothing of it itself. */
-/* Why a member refused a joiner comes as a text: it is another server. */
-static const char *
-join_hint(const char *why)
-{
-	if (strstr(why, "required value") != NULL)
-		return "Increase the parameter on this server, and restart it.";
-	if (strstr(why, qdb_result_text(QDB_TOO_MANY)) != NULL)
-		return psprintf("A cluster can have at most %d members, including witnesses and router members. Remove one with quantadb_remove().",
-						QDB_MAX_MEMBERS);
-	if (!qdb_am_bootstrap_worker && (strstr(why, qdb_result_text(QDB_BAD_TOKEN)) != NULL || strstr(why, "token is") != NULL))
-		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
-	if (strstr(why, "certificate") != NULL || strstr(why, "unknown ca") != NULL)
-		return "Check that the clocks of both servers agree, and check the server log of the member that was contacted.";
-	return qdb_am_bootstrap_worker ? "This server keeps trying to join." : "Fix the problem, then call quantadb_join() again.";
-}
-
 static const char *
 refusal_hint(const QdbRequest *request)
 {
@@ -150,7 +134,8 @@ refusal_hint(const QdbRequest *request)
 		return psprintf("A cluster can have at most %d HTTP tokens. Revoke one with quantadb_revoke_api_token(); the view quantadb_api_tokens lists them.",
 						QDB_MAX_API_TOKENS);
 	if (request->kind == QDB_REQ_JOIN)
-		return join_hint(request->message);
+		return qdb_am_bootstrap_worker ? "This server keeps trying to join." :
+			"Fix the problem, then call quantadb_join() again.";
 	return qdb_is_operation_conflict(request->result) ? qdb_conflict_hint(request->result) : result_hint(request->result);
 }
 

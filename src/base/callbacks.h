@@ -46,11 +46,13 @@ typedef struct QdbEndOfWal
 
 	/* If recovery was not consistent yet: the minimum recovery point.  Otherwise zero. */
 	XLogRecPtr	consistent_at;
+
+	/* Of a scan that has failed: replay must first reach a granted timeline. */
+	bool		awaits_replay;
 } QdbEndOfWal;
 
-#define QDB_NEEDS_REWIND		"needs a rewind"
+#define QDB_NEEDS_REWIND		(-2)
 #define QDB_NOT_CONSISTENT		"recovery has not reached a consistent state yet"
-#define QDB_AWAITS_REPLAY		"waiting for replay to reach"
 
 typedef struct QdbEffects
 {
@@ -99,9 +101,8 @@ typedef struct QdbEffects
 
 	/*
 	 * Checks that this node's WAL is a prefix of the grant's.  Returns 1 if
-	 * so, 0 after trimming an unreplayed tail, and otherwise -1 with a reason
-	 * in why.  The reason begins with QDB_NEEDS_REWIND if only a rewind can
-	 * help.
+	 * so, 0 after trimming an unreplayed tail, and otherwise a negative number
+	 * with a reason in why: QDB_NEEDS_REWIND if only a rewind can help.
 	 */
 	int			(*match_history) (const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *end, char *why);
 

@@ -111,6 +111,7 @@ typedef struct QdbSource
 	pid_t		pid;			/* helper */
 	QdbManifestInfo info;		/* helper */
 	char		reason[QDB_REASON_SIZE];	/* helper */
+	uint8		code;			/* helper: QdbRefusalCode of the reason */
 } QdbSource;
 
 /* Phase of a node that is being cloned. */
@@ -135,7 +136,7 @@ typedef struct QdbCloneStatus
 	uint64		bytes_total;
 	uint32		attempts;
 	pid_t		worker;			/* cloning process, or 0 */
-	int			sqlstate;		/* of a failure */
+	int			sqlstate;		/* of the reason, or 0 */
 	char		reason[QDB_REASON_SIZE];	/* why the last attempt ended */
 	char		hint[QDB_REASON_SIZE];
 	bool		requested;		/* by a user: reuse no local page */
@@ -288,8 +289,7 @@ typedef struct QdbSharedReceiver
 {
 	uint64		epoch;
 	uint64		member;
-	char		refusal[QDB_REASON_SIZE];	/* last STREAM_REFUSED */
-	uint64		refused_by;		/* the member that sent it */
+	uint64		wal_removed_on; /* the member whose last refusal said so, or 0 */
 	int64		full_until_us;	/* it lacks disk space, and does not count as
 								 * streaming (failover/full_disk.c) */
 } QdbSharedReceiver;

@@ -116,14 +116,8 @@ use_up_permission(const QdbSurvey *survey)
 static const char *
 explain_waiting(const QdbSurvey *survey, const QdbBootstrapPlan *plan)
 {
-	for (uint32 i = 0; i < survey->voters.n; i++)
-	{
-		char		entry[QDB_ADDRESS_SIZE];
-
-		qdb_write_address(survey->voters.entries[i].address.host, survey->voters.entries[i].address.port, entry);
-		if (survey->failures[i] != NULL && strstr(plan->why, psprintf(" %s ", entry)) != NULL)
-			return psprintf("%s (%s)", plan->why, survey->failures[i]);
-	}
+	if (plan->silent >= 0 && survey->failures[plan->silent] != NULL)
+		return psprintf("%s (%s)", plan->why, survey->failures[plan->silent]);
 	return plan->why;
 }
 

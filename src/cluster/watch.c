@@ -25,6 +25,7 @@ typedef struct Watched
 	uint64		member;			/* 0: slot unused */
 	bool		well;
 	bool		logged;			/* its illness was */
+	bool		was_unheard;	/* when the illness began */
 	int64		since_us;		/* of well or not */
 	char		reason[128];
 } Watched;
@@ -115,13 +116,19 @@ find_watched(uint64 member)
 	return unused;
 }
 
+static bool
+is_unheard(const QdbPeer *peer)
+{
+	return peer == NULL || (peer->heard_us == 0 && !peer->gone);
+}
+
 /* Why this peer counts as ill; false: it is well. */
 static bool
 is_ill(const QdbPeer *peer, char *why, size_t size)
 {
 	int64		limit = Max(qdb_co.state->settings.failover_ms, 3 * qdb_heartbeat_ms) * INT64CONST(1000);
 
-	if (peer == NULL || (peer->heard_us == 0 && !peer->gone))
+	if (is_unheard(peer))
 		strlcpy(why, "no heartbeat received yet", size);
 	else if (peer->gone && peer->goodbye_boot == peer->boot && peer->boot != 0)
 		strlcpy(why, peer->goodbye_reason == QDB_GOODBYE_SHUTDOWN ?
@@ -141,7 +148,7 @@ static void
 log_illness(Watched *w, const QdbMember *member)
 {
 	if (w->logged || (w->reason[0] == '\0') ||
-		(strcmp(w->reason, "no heartbeat received yet") == 0 && qdb_co.now_us - w->since_us < LOST_US))
+		(w->was_unheard && qdb_co.now_us - w->since_us < LOST_US))
 		return;
 	w->logged = true;
 	ereport(LOG, (errmsg("[cluster] Health check failed for node %s: %s", member->name, w->reason)));
@@ -167,7 +174,10 @@ watch_member(const QdbMember *member)
 		w->reason[0] = '\0';
 	}
 	if (!well && w->reason[0] == '\0')
+	{
 		strlcpy(w->reason, why, sizeof(w->reason));
+		w->was_unheard = is_unheard(qdb_mesh_peer(member->id));
+	}
 	if (!well)
 		log_illness(w, member);
 }

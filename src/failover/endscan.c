@@ -534,7 +534,8 @@ find_end(const QdbState *state, QdbEndOfWal *end, ScanKind kind, char *why)
 	unreached = find_unreached_grant(state, end->timeline);
 	if (unreached != NULL)
 	{
-		snprintf(why, QDB_REASON_SIZE, QDB_AWAITS_REPLAY " timeline %u", unreached->timeline);
+		end->awaits_replay = true;
+		snprintf(why, QDB_REASON_SIZE, "waiting for replay to reach timeline %u", unreached->timeline);
 		return false;
 	}
 

@@ -450,14 +450,14 @@ replayed_past(const QdbState *state, const QdbGrant *grant, char *why)
 	if (!qdb_history_limit(state, grant, timeline, &limit))
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 QDB_NEEDS_REWIND ": replayed timeline %u up to %X/%X, which is not in the history of timeline %u",
+				 "needs a rewind: replayed timeline %u up to %X/%X, which is not in the history of timeline %u",
 				 timeline, LSN_FORMAT_ARGS(replayed), grant->timeline);
 		return true;
 	}
 	if (replayed > limit)
 	{
 		snprintf(why, QDB_REASON_SIZE,
-				 QDB_NEEDS_REWIND ": replayed timeline %u up to %X/%X, past switch point %X/%X of timeline %u",
+				 "needs a rewind: replayed timeline %u up to %X/%X, past switch point %X/%X of timeline %u",
 				 timeline, LSN_FORMAT_ARGS(replayed), LSN_FORMAT_ARGS(limit), grant->timeline);
 		return true;
 	}
@@ -570,9 +570,9 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	}
 	if (qdb_replayed_namesake(state, grant, end))
 	{
-		snprintf(why, QDB_REASON_SIZE, QDB_NEEDS_REWIND ": replayed timeline %u without its epoch record",
+		snprintf(why, QDB_REASON_SIZE, "needs a rewind: replayed timeline %u without its epoch record",
 				 end->replayed_timeline);
-		return -1;
+		return QDB_NEEDS_REWIND;
 	}
 	tail = !qdb_history_limit(state, grant, end->last_timeline, &limit) || end->last > limit;
 	if (tail && !replayed_past(state, grant, why) && !qdb_is_witness() && !qdb_hold_replay())
@@ -588,7 +588,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	if (replayed_past(state, grant, why))
 	{
 		qdb_release_replay();
-		return -1;
+		return QDB_NEEDS_REWIND;
 	}
 
 	if (!find_known_wal(&trim, end, why))
@@ -623,7 +623,7 @@ match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWal *e
 	}
 	disk_errors = 0;
 	if (replayed_past(state, grant, why))	/* somebody has let it go on */
-		return -1;
+		return QDB_NEEDS_REWIND;
 	forget_received(state, grant);
 
 	/*

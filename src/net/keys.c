@@ -31,6 +31,7 @@
 #define FOR_EVER			0	/* no end, as RFC 5280 (4.1.2.5) writes it */
 
 static char error[QDB_REASON_SIZE];
+static bool was_encrypted;
 
 const char *
 qdb_keys_error(void)
@@ -435,13 +436,21 @@ qdb_load_key(const char *path)
 	size_t		length;
 	EVP_PKEY   *key;
 
+	was_encrypted = false;
 	if (!read_file(path, pem, sizeof(pem), &length))
 		return NULL;
+	was_encrypted = strstr(pem, "ENCRYPTED") != NULL;
 	key = qdb_key_from_pem(pem, length);
 	if (key == NULL)
 		note_file(path, pem, length, true);
 	explicit_bzero(pem, sizeof(pem));
 	return key;
+}
+
+bool
+qdb_last_key_was_encrypted(void)
+{
+	return was_encrypted;
 }
 
 static bool

@@ -71,6 +71,7 @@ extern bool qdb_read_cert_name(X509 *cert, QdbCertName *name);
 /* Files; NULL: not there or not readable. */
 extern X509 *qdb_load_certificate(const char *path);
 extern EVP_PKEY *qdb_load_key(const char *path);
+extern bool qdb_last_key_was_encrypted(void);	/* that qdb_load_key() was asked for */
 extern bool qdb_store_certificate(const char *path, X509 *cert);
 extern bool qdb_store_key(const char *path, EVP_PKEY *key);
 extern bool qdb_store_node(EVP_PKEY *key, X509 *cert);	/* QDB_NODE_PEM */

@@ -52,9 +52,9 @@ qdb_clone_set_phase(QdbClonePhase phase, const char *reason, const char *hint, i
 	strlcpy(advice, hint, sizeof(advice));
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->clone.phase = phase;
-	qdb_shared->clone.sqlstate = sqlstate;
 	if (text[0] != '\0')
 	{
+		qdb_shared->clone.sqlstate = sqlstate;
 		memcpy(qdb_shared->clone.reason, text, sizeof(text));
 		memcpy(qdb_shared->clone.hint, advice, sizeof(advice));
 	}
@@ -466,13 +466,13 @@ pause_ms(int ms)
 }
 
 static void
-note_attempt(const char *why)
+note_attempt(const QdbClone *clone, const char *why)
 {
 	ereport(LOG, (errmsg("[failover] Clone was interrupted: %s", why)));
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->clone.attempts++;
 	SpinLockRelease(&qdb_shared->mutex);
-	qdb_clone_set_phase(QDB_CLONE_CONNECTING, why, "", 0);
+	qdb_clone_set_phase(QDB_CLONE_CONNECTING, why, "", clone->met_damage ? ERRCODE_DATA_CORRUPTED : 0);
 }
 
 void
@@ -497,12 +497,12 @@ qdb_clone_run(const QdbIdentity *self, bool joining)
 			continue;
 		}
 		why[0] = '\0';
-		clone->exhausted = clone->undecided = false;
+		clone->exhausted = clone->undecided = clone->met_damage = false;
 		guarded_attempt(clone, why);
 
 		/* The old data can still follow the primary, and may be the only intact copy. */
 		clone->fatal |= clone->exhausted && qdb_shared->clone.requested;
-		note_attempt(why);
+		note_attempt(clone, why);
 		/* What came no further than the best attempt is no progress. */
 		if (clone->state.bytes_done > best)
 			deadline = qdb_now_us() + GIVE_UP_US;

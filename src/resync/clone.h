@@ -62,6 +62,7 @@ typedef struct QdbClone
 	uint32		nspurned;
 	uint64		doubted[QDB_MAX_MEMBERS];	/* found damaged in this epoch */
 	uint32		ndoubted;
+	bool		met_damage;		/* this attempt has failed because of a source's disk */
 	bool		undecided;		/* this attempt cannot tell which member is damaged */
 	bool		holder_damaged; /* its disk has failed an attempt in this epoch */
 	bool		exhausted;		/* the last attempt found damage on the last source */

@@ -219,11 +219,14 @@ void
 qdb_clone_blame(QdbClone *clone, char *why)
 {
 	bool		holder_failed = qdb_fetch_error(clone->primary)[0] != '\0';
+	const QdbFetch *failed = clone->fetch != NULL && qdb_fetch_error(clone->fetch)[0] != '\0' ? clone->fetch :
+		holder_failed ? clone->primary : NULL;
 
-	if (clone->fetch != NULL && qdb_fetch_error(clone->fetch)[0] != '\0')
-		strlcpy(why, qdb_fetch_error(clone->fetch), QDB_REASON_SIZE);
-	else if (holder_failed)
-		strlcpy(why, qdb_fetch_error(clone->primary), QDB_REASON_SIZE);
+	if (failed != NULL)
+	{
+		strlcpy(why, qdb_fetch_error(failed), QDB_REASON_SIZE);
+		clone->met_damage = qdb_fetch_met_damage(failed);
+	}
 	if (!holder_failed && clone->fetch != clone->primary && clone->nspurned < lengthof(clone->spurned))
 		clone->spurned[clone->nspurned++] = clone->source.member;
 	if (clone->fetch != NULL && qdb_fetch_met_damage(clone->fetch) && !clone->undecided)

@@ -22,7 +22,6 @@
 #include "utils/guc.h"
 #include "server/wait_event.h"
 
-#define REPORTED			"source node reported: "
 #define UNDER_WAY			32
 #define CONNECT_US			INT64CONST(10000000)
 #define SILENCE_US			INT64CONST(60000000)	/* without a byte */
@@ -46,6 +45,8 @@ struct QdbFetch
 	QdbFetchReport report;		/* NULL: nobody asks */
 	void	   *report_arg;
 	bool		damaged;
+	bool		refused;		/* why is the source's answer to a request */
+	QdbRefusalCode code;		/* of that answer */
 	bool		urgent;			/* writes wait for it, so it has no rate limit */
 	int64		prepare_us;		/* how long a manifest may take */
 	int64		free_us;		/* throttled until then */
@@ -77,21 +78,29 @@ qdb_fetch_note_damage(QdbFetch *fetch)
 	fetch->damaged = true;
 }
 
-/* A failed request carries only a text, in all releases. */
+QdbRefusalCode
+qdb_fetch_refusal(const QdbFetch *fetch)
+{
+	return fetch->refused ? fetch->code : QDB_REFUSED_NO_CODE;
+}
+
 bool
 qdb_fetch_met_damage(const QdbFetch *fetch)
 {
-	static const char *const signs[] = {
-		REPORTED "could not read", REPORTED "could not open", REPORTED "could not stat", REPORTED "invalid page",
-		REPORTED "the data is damaged"
-	};
+	return fetch->damaged || qdb_fetch_refusal(fetch) == QDB_REFUSED_DATA_DAMAGED;
+}
 
-	for (int i = 0; i < lengthof(signs); i++)
-	{
-		if (strncmp(fetch->why, signs[i], strlen(signs[i])) == 0)
-			return true;
-	}
-	return fetch->damaged;
+static bool
+take_refusal(QdbFetch *fetch, const QdbTransferAnswer *answer)
+{
+	char		text[QDB_REASON_SIZE];
+
+	if (fetch->why[0] != '\0')
+		return false;
+	snprintf(text, sizeof(text), "%.*s", (int) Min(answer->length, sizeof(text)), (const char *) answer->data);
+	fetch->refused = true;
+	fetch->code = qdb_refusal_code((uint8) answer->mask, text);
+	return qdb_fetch_fail(fetch, "source node reported: %s", text);
 }
 
 void
@@ -298,8 +307,7 @@ take_answer(QdbFetch *fetch)
 	if (answer.number != fetch->tail - 1)
 		return qdb_fetch_fail(fetch, "a response from the source node is missing");
 	if (answer.status == QDB_TRANSFER_FAILED)
-		return qdb_fetch_fail(fetch, REPORTED "%.*s", (int) Min(answer.length, QDB_REASON_SIZE - 32),
-							  (const char *) answer.data);
+		return take_refusal(fetch, &answer);
 	fetch->bytes += answer.length;
 	if (fetch->report != NULL)
 		fetch->report(fetch->bytes, fetch->report_arg);
@@ -332,8 +340,11 @@ qdb_fetch_ask(QdbFetch *fetch, const QdbTransferRequest *request, QdbFetchTake t
 bool
 qdb_fetch_excuse_refusal(QdbFetch *fetch)
 {
-	if (fetch->head == fetch->tail && strncmp(fetch->why, REPORTED, strlen(REPORTED)) == 0)
+	if (fetch->head == fetch->tail && fetch->refused)
+	{
 		fetch->why[0] = '\0';
+		fetch->refused = false;
+	}
 	return fetch->why[0] == '\0';
 }
 

@@ -39,6 +39,9 @@ extern void qdb_fetch_close(QdbFetch *fetch);
 extern const char *qdb_fetch_error(const QdbFetch *fetch);
 extern bool qdb_fetch_fail(QdbFetch *fetch, const char *fmt,...) pg_attribute_printf(2, 3);
 
+/* The code with which the source has refused the request that has failed. */
+extern QdbRefusalCode qdb_fetch_refusal(const QdbFetch *fetch);
+
 /* Has the fetch failed because of the source's disk?  Another source may then succeed. */
 extern bool qdb_fetch_met_damage(const QdbFetch *fetch);
 extern void qdb_fetch_note_damage(QdbFetch *fetch);

@@ -38,7 +38,7 @@ qdb_rewind_need(QdbRewind *rewind, bool ok)
 		return;
 
 	/* Connection failures are retried without limit, but this WAL will not come back. */
-	if (strstr(qdb_fetch_error(rewind->fetch), "has been removed; re-clone this node") != NULL)
+	if (qdb_fetch_refusal(rewind->fetch) == QDB_REFUSED_WAL_REMOVED)
 		qdb_rewind_impossible("%s", qdb_fetch_error(rewind->fetch));
 
 	/* Repeated damage leads to a clone, which can use another source. */

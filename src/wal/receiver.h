@@ -38,8 +38,8 @@ extern bool qdb_link_connect(QdbReceiverLink *link, char **err);
 /* Waits for the channel's socket, the latch or the time, whichever is first. */
 extern void qdb_link_wait(QdbChannel *channel, int timeout_ms);
 
-/* Shows why the last attempt failed; empty: it did not. */
-extern void qdb_note_refusal(uint64 member, const char *text);
+/* Tells the coordinator how the last attempt to stream from this member has ended. */
+extern void qdb_note_refusal(uint64 member, QdbRefusalCode code);
 
 /* ---- receiver.c ---- */
 /* For the worker of ahead.h.  Sets *newest to the sender's timeline.  Raises errors. */

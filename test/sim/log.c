@@ -342,7 +342,7 @@ sim_match_history(const QdbState *state, const QdbGrant *grant, const QdbEndOfWa
 	if (now.timeline > end->timeline)
 		sim_violation("old scan", "timeline %u was scanned before its grant was known", now.timeline);
 	if (replayed_past(node, state, grant, why))
-		return -1;
+		return QDB_NEEDS_REWIND;
 	for (; n < log->n; n++)
 	{
 		XLogRecPtr	limit;

@@ -769,8 +769,7 @@ receiver_tick(SimNode * node, uint64 unused, uint64 unused2)
 		/* What the refusal of the primary's streamer says. */
 		disconnect(node, true);
 		node->wal_removed = false;
-		strlcpy(node->shared->receiver.refusal, "WAL has been removed; re-clone this node", QDB_REASON_SIZE);
-		node->shared->receiver.refused_by = node->shared->target.member;
+		node->shared->receiver.wal_removed_on = node->shared->target.member;
 		return;
 	}
 	if (r->parking)

@@ -85,6 +85,7 @@ match_donor(const QdbState *state, const QdbReport *own, const QdbReport *report
 	const QdbGrant *grant = qdb_grant_of_timeline(state, report->last_timeline);
 	const QdbEndOfWal *end;
 	char		why[QDB_REASON_SIZE];
+	int			match;
 
 	if (grant == NULL)
 		return true;			/* both are on the same forgotten timeline */
@@ -97,11 +98,12 @@ match_donor(const QdbState *state, const QdbReport *own, const QdbReport *report
 	if (end == NULL || end->timeline != own->last_timeline || end->end != own->end_lsn ||
 		!qdb_report_is_prefix(state, own, report))
 		return false;
-	if (qdb_effects.match_history(state, grant, end, why) >= 0)
+	match = qdb_effects.match_history(state, grant, end, why);
+	if (match >= 0)
 		return true;
 	ereport(LOG, (errmsg("[failover] could not fetch missing WAL: %s", why)));
 	next_match_us = qdb_now_us() + MATCH_US;
-	if (strncmp(why, QDB_NEEDS_REWIND, strlen(QDB_NEEDS_REWIND)) == 0)
+	if (match == QDB_NEEDS_REWIND)
 		taken = state->donation;
 	return false;
 }

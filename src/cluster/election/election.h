@@ -71,6 +71,7 @@ extern void qdb_fence_seat(void);
  */
 extern const QdbEndOfWal *qdb_own_end_of_wal(void);
 extern void qdb_forget_end_of_wal(void);
+extern bool qdb_scan_awaits_replay(void);	/* is that why the last scan failed? */
 
 /* If that returned NULL: the same during a long recovery that is not consistent yet (I33), or NULL. */
 extern const QdbEndOfWal *qdb_own_early_end(void);

@@ -84,6 +84,12 @@ qdb_wal_is_damaged(void)
 	return have_end && own_end.damaged_upto.timeline != 0;
 }
 
+bool
+qdb_scan_awaits_replay(void)
+{
+	return own_end.awaits_replay;
+}
+
 const QdbEndOfWal *
 qdb_own_end_of_wal(void)
 {

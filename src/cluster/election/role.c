@@ -210,6 +210,7 @@ follow_holder(const QdbState *state, const QdbGrant *grant)
 	const QdbMember *source;
 	const QdbEndOfWal *end;
 	char		why[QDB_REASON_SIZE] = "";
+	int			match;
 
 	if (!grant->opened)
 		qdb_clear_replay();
@@ -231,11 +232,12 @@ follow_holder(const QdbState *state, const QdbGrant *grant)
 	end = end_to_follow_from(state, grant);
 	if (end == NULL)
 		return;
-	if (qdb_effects.match_history(state, grant, end, why) < 0)
+	match = qdb_effects.match_history(state, grant, end, why);
+	if (match < 0)
 	{
 		qdb_set_problem(why[0] != '\0' ? why : "WAL has diverged from the primary's timeline history");
 		next_match_us = qdb_now_us() + MATCH_US;
-		if (strncmp(why, QDB_NEEDS_REWIND, strlen(QDB_NEEDS_REWIND)) != 0)
+		if (match != QDB_NEEDS_REWIND)
 			return;
 		matched_epoch = grant->epoch;
 		qdb_want_rewind(why);

@@ -278,6 +278,28 @@ store_membership(const QdbJoinResult *result, const QdbState *state)
 	end_join(0, NULL, NULL);
 }
 
+static const char *
+refusal_hint(QdbRefusalCode code)
+{
+	if (code == QDB_REFUSED_LOW_LIMIT)
+		return "Increase the parameter on this server, and restart it.";
+	if (code == QDB_REFUSED_CLUSTER_FULL)
+		return "A cluster can have at most " CppAsString2(QDB_MAX_MEMBERS) " members, including witnesses and router members. Remove one with quantadb_remove().";
+	/* With quantadb.voters, the server makes its own tokens. */
+	if (code == QDB_REFUSED_BAD_TOKEN && qdb_listed_voters()->n == 0)
+		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
+	return NULL;
+}
+
+/* The channel has only OpenSSL's words for a failed handshake. */
+static const char *
+connection_hint(const char *error)
+{
+	if (strstr(error, "certificate") == NULL && strstr(error, "unknown ca") == NULL)
+		return NULL;
+	return "Check that the clocks of both servers agree, and check the server log of the member that was contacted.";
+}
+
 static void
 take_result(const QdbFrame *frame)
 {
@@ -288,7 +310,8 @@ take_result(const QdbFrame *frame)
 		end_join(ERRCODE_PROTOCOL_VIOLATION, "received a malformed response from the peer", NULL);
 	else if (result.member == 0)
 		end_join(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
-				 result.why[0] != '\0' ? result.why : "received a malformed response from the peer", NULL);
+				 result.why[0] != '\0' ? result.why : "received a malformed response from the peer",
+				 refusal_hint(qdb_refusal_code(result.code, result.why)));
 	else
 	{
 		state = palloc(sizeof(QdbState));
@@ -327,7 +350,7 @@ qdb_join_turn(void)
 		char		why[QDB_REASON_SIZE];
 
 		snprintf(why, sizeof(why), "the connection to the peer failed: %s", qdb_channel_error(channel));
-		end_join(ERRCODE_CONNECTION_FAILURE, why, NULL);
+		end_join(ERRCODE_CONNECTION_FAILURE, why, connection_hint(qdb_channel_error(channel)));
 	}
 	else if (qdb_co.now_us > deadline_us)
 		end_join(ERRCODE_CONNECTION_FAILURE, "timed out waiting for a response from the peer", NULL);
@@ -360,7 +383,7 @@ issue_certificates(QdbJoinResult *result, const QdbStranger *stranger)
 }
 
 static void
-answer_joiner(QdbStranger *stranger, uint64 member, const char *why)
+answer_joiner(QdbStranger *stranger, uint64 member, QdbRefusalCode code, const char *why)
 {
 	QdbJoinResult *result = palloc0(sizeof(QdbJoinResult));
 	uint32		size = QDB_STATE_MAX_BYTES + sizeof(QdbJoinResult);
@@ -369,6 +392,7 @@ answer_joiner(QdbStranger *stranger, uint64 member, const char *why)
 
 	stranger->vouched = false;
 	result->member = member;
+	result->code = code;
 	strlcpy(result->why, why, sizeof(result->why));
 	result->state = state;
 	result->state_length = QDB_STATE_MAX_BYTES;
@@ -401,7 +425,7 @@ answer_added(QdbStranger *stranger)
 			continue;
 		stranger->added = false;
 		qdb_expect_joiner(qdb_co.state->members[i].id);
-		answer_joiner(stranger, qdb_co.state->members[i].id,
+		answer_joiner(stranger, qdb_co.state->members[i].id, QDB_REFUSED_NO_CODE,
 					  qdb_note_former_slot(qdb_co.state->members[i].id, &stranger->slot) ? stranger->slot.name : "");
 		return true;
 	}
@@ -444,7 +468,8 @@ refuse_joiner(QdbStranger *stranger, QdbResult result)
 		qdb_explain_replacement(qdb_co.state, old, result, why);
 	else
 		strlcpy(why, qdb_result_text(result), sizeof(why));
-	answer_joiner(stranger, 0, why);
+	answer_joiner(stranger, 0, result == QDB_TOO_MANY ? QDB_REFUSED_CLUSTER_FULL :
+				  result == QDB_BAD_TOKEN ? QDB_REFUSED_BAD_TOKEN : QDB_REFUSED_NO_CODE, why);
 }
 
 static void
@@ -460,8 +485,8 @@ add_done(uint64 number, uint64 serial, bool known, QdbResult result)
 	else if (known && !passes(stranger, result))
 		refuse_joiner(stranger, result);
 	else if (!known)
-		answer_joiner(stranger, 0, qdb_majority_is_reachable() ? "timed out waiting for the Raft leader" :
-					  QDB_NO_MAJORITY_FOR_JOIN);
+		answer_joiner(stranger, 0, QDB_REFUSED_NO_CODE,
+					  qdb_majority_is_reachable() ? "timed out waiting for the Raft leader" : QDB_NO_MAJORITY_FOR_JOIN);
 }
 
 /*
@@ -532,6 +557,7 @@ try_join(QdbStranger *stranger)
 	QdbCommand *command = &stranger->command;
 	const QdbToken *token = qdb_find_token(qdb_co.state, &command->token, qdb_unix_us());
 	char		too_low[QDB_REASON_SIZE];
+	QdbRefusalCode code = QDB_REFUSED_NO_CODE;
 	const char *why = NULL;
 
 	stranger->retry_us = 0;
@@ -544,6 +570,7 @@ try_join(QdbStranger *stranger)
 	{
 		if (passes(stranger, QDB_BAD_TOKEN))
 			return;
+		code = QDB_REFUSED_BAD_TOKEN;
 		why = qdb_result_text(QDB_BAD_TOKEN);
 	}
 	else if (qdb_is_router_member())
@@ -551,12 +578,15 @@ try_join(QdbStranger *stranger)
 	else if (!qdb_can_sign())
 		why = "the contacted member cannot issue certificates; join through a voter";
 	else if (!limits_suffice(stranger, token, too_low))
+	{
+		code = QDB_REFUSED_LOW_LIMIT;
 		why = too_low;
+	}
 	else
 		why = claim_name(stranger);
 	if (why != NULL)
 	{
-		answer_joiner(stranger, 0, why);
+		answer_joiner(stranger, 0, code, why);
 		return;
 	}
 	command->member.id = qdb_co.state->next_member_id;
@@ -564,7 +594,7 @@ try_join(QdbStranger *stranger)
 	command->time_us = qdb_unix_us();
 	stranger->vouched = true;
 	if (!qdb_propose(command, add_done, qdb_mesh_stranger_number(stranger), stranger->serial))
-		answer_joiner(stranger, 0, "too many cluster commands are in progress");
+		answer_joiner(stranger, 0, QDB_REFUSED_NO_CODE, "too many cluster commands are in progress");
 }
 
 void
@@ -580,7 +610,7 @@ qdb_receive_join(QdbStranger *stranger, const QdbFrame *frame)
 	why = judge_join(frame, stranger);
 	if (why != NULL)
 	{
-		answer_joiner(stranger, 0, why);
+		answer_joiner(stranger, 0, QDB_REFUSED_NO_CODE, why);
 		return;
 	}
 	if (peer != NULL && !qdb_company_certificates())

@@ -354,7 +354,7 @@ qdb_certificates_begin(void)
 	key = cert != NULL ? qdb_load_key(QDB_NODE_PEM) : NULL;
 	if (key == NULL)
 	{
-		bool		locked = strstr(qdb_keys_error(), "passphrase") != NULL;
+		bool		locked = cert != NULL && qdb_last_key_was_encrypted();
 
 		qdb_note_problem(QDB_PART_KEYS, qdb_keys_error());
 		ereport(LOG, (errmsg("[cluster] this member has no usable certificate: %s", qdb_keys_error()),

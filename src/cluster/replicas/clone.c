@@ -74,6 +74,7 @@ set_phase(QdbClonePhase phase)
 	qdb_shared->clone.phase = phase;
 	qdb_shared->clone.requested = requested_epoch != 0;
 	qdb_shared->clone.reason[0] = qdb_shared->clone.hint[0] = '\0';
+	qdb_shared->clone.sqlstate = 0;
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
@@ -260,6 +261,7 @@ end_unwanted(const QdbCloneStatus *clone)
 	}
 	SpinLockAcquire(&qdb_shared->mutex);
 	qdb_shared->clone.phase = QDB_CLONE_FAILED;
+	qdb_shared->clone.sqlstate = 0;
 	strlcpy(qdb_shared->clone.reason, "the node was removed from the cluster", QDB_REASON_SIZE);
 	SpinLockRelease(&qdb_shared->mutex);
 }
@@ -319,19 +321,16 @@ qdb_want_clone(const char *reason)
 static bool
 lacks_wal(void)
 {
-	char		refusal[QDB_REASON_SIZE];
-	uint64		refused_by;
+	uint64		removed_on;
 
 	/* A donor that lacks it is no primary: others may have it. */
 	if (qdb_shared->receiver.epoch != 0 || qdb_shared->target.epoch == 0 || qdb_shared->target.donor)
 		return false;
 	SpinLockAcquire(&qdb_shared->mutex);
-	memcpy(refusal, qdb_shared->receiver.refusal, sizeof(refusal));
-	refused_by = qdb_shared->receiver.refused_by;
+	removed_on = qdb_shared->receiver.wal_removed_on;
 	SpinLockRelease(&qdb_shared->mutex);
-	refusal[sizeof(refusal) - 1] = '\0';
 	/* The refusal of an earlier target says nothing about this one. */
-	return refused_by == qdb_shared->target.member && strstr(refusal, "has been removed; re-clone this node") != NULL;
+	return removed_on != 0 && removed_on == qdb_shared->target.member;
 }
 
 /*
@@ -488,7 +487,7 @@ qdb_clone_turn(void)
 		SpinLockAcquire(&qdb_shared->mutex);
 		qdb_shared->target.epoch = 0;
 		qdb_shared->target.member = 0;
-		qdb_shared->receiver.refused_by = 0;
+		qdb_shared->receiver.wal_removed_on = 0;
 		SpinLockRelease(&qdb_shared->mutex);
 		qdb_set_problem("required WAL was removed on the primary, the node needs a clone");
 		qdb_want_clone("required WAL was removed on the primary");
@@ -497,7 +496,7 @@ qdb_clone_turn(void)
 		return;
 	clone = read_clone();
 	note_source(&clone);
-	if (requested_epoch == 0 && qdb_shared->target.epoch == 0 && strstr(clone.reason, " is damaged on ") != NULL)
+	if (requested_epoch == 0 && qdb_shared->target.epoch == 0 && clone.sqlstate == ERRCODE_DATA_CORRUPTED)
 		qdb_set_problem(clone.reason);
 	if (clone.phase == QDB_CLONE_FAILED && requested_epoch != 0)
 		return;					/* the next turn ends it */

@@ -181,7 +181,7 @@ watch_recovery(const QdbGrant *grant)
 	static int64 since_us = 0;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(NULL);
 	bool		unreadable = strstr(qdb_problem(), strerror(EIO)) != NULL;
-	bool		needs_replay = !HotStandbyActive() || strstr(qdb_problem(), QDB_AWAITS_REPLAY) != NULL;
+	bool		needs_replay = !HotStandbyActive() || qdb_scan_awaits_replay();
 
 	if (replayed != last || replayed == InvalidXLogRecPtr || !RecoveryInProgress() || !(needs_replay || unreadable) ||
 		qdb_shared->target.epoch != 0 || grant->holder == qdb_co.self.member ||

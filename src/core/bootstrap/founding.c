@@ -54,6 +54,13 @@ wait_because(const Survey *survey, const char *format,...)
 }
 
 static bool
+wait_for_answer(const Survey *survey, int entry, const char *remark)
+{
+	survey->plan->silent = entry;
+	return wait_because(survey, "waiting for %s to answer%s", name_of(survey, entry).text, remark);
+}
+
+static bool
 same_address(const QdbAddress *a, const QdbAddress *b)
 {
 	return a->port == b->port && qdb_same_word(a->host, b->host);
@@ -100,8 +107,8 @@ find_own_entry(const Survey *survey)
 	}
 	survey->plan->own_entry = met;
 	if (met < 0 && silent >= 0)
-		return wait_because(survey, "waiting for %s to answer; it could be this server, unless quantadb.advertise_host says otherwise",
-							name_of(survey, silent).text);
+		return wait_for_answer(survey, silent,
+							   "; it could be this server, unless quantadb.advertise_host says otherwise");
 	return true;
 }
 
@@ -152,7 +159,7 @@ check_data_member(const Survey *survey, int member)
 			silent = i;
 	}
 	if (silent >= 0)
-		return wait_because(survey, "waiting for %s to answer", name_of(survey, silent).text);
+		return wait_for_answer(survey, silent, "");
 	return wait_because(survey, "only the witness %s is still a member; if the data nodes are lost for good, "
 						"stop its host and delete quantadb_witness there, or its volume", name_of(survey, member).text);
 }
@@ -209,7 +216,7 @@ check_complete(const Survey *survey)
 		{
 			if (!QDB_KEEPS(QDB_RULE_EVERY_PROMISE, true))
 				continue;
-			return wait_because(survey, "waiting for %s to answer", name_of(survey, i).text);
+			return wait_for_answer(survey, i, "");
 		}
 		if (other->list != survey->self->list)
 			return wait_because(survey, "quantadb.voters differs on %s", name_of(survey, i).text);
@@ -335,7 +342,7 @@ qdb_plan_bootstrap(const QdbVoters *voters, const QdbDirectory *self,
 	Survey		survey = {voters, self, answers, plan};
 
 	memset(plan, 0, sizeof(*plan));
-	plan->own_entry = plan->through = -1;
+	plan->own_entry = plan->through = plan->silent = -1;
 	if (!find_own_entry(&survey))
 	{
 		plan->own_entry = -1;

@@ -123,6 +123,7 @@ typedef struct QdbBootstrapPlan
 	QdbBootstrapStep step;
 	int			own_entry;		/* this server's position in the list, or -1 */
 	int			through;
+	int			silent;			/* WAIT: the entry whose answer is awaited, or -1 */
 	uint8_t		role;			/* JOIN: QDB_ROLE_VOTER or QDB_ROLE_WITNESS if
 								 * listed, else QDB_ROLE_REPLICA */
 

@@ -71,6 +71,17 @@ qdb_join_decode(const uint8_t *buf, uint32_t len, QdbJoin *join)
 	return qdb_decode(walk_join, buf, len, join, sizeof(*join));
 }
 
+/* A refusal has no certificate, and 0.5.0 accepts no further field.  So the code is a text in that place. */
+static void
+walk_code(QdbWalker *w, uint8_t *code)
+{
+	char		text[2] = {(char) *code};
+
+	qdb_walk_text(w, text, sizeof(text));
+	if (!w->writing)
+		*code = (uint8_t) text[0];
+}
+
 static void
 walk_join_result(QdbWalker *w, void *fields)
 {
@@ -79,7 +90,10 @@ walk_join_result(QdbWalker *w, void *fields)
 
 	qdb_walk_u64(w, &result->member);
 	qdb_walk_text(w, result->why, sizeof(result->why));
-	qdb_walk_text(w, result->cert, sizeof(result->cert));
+	if (result->member == 0)
+		walk_code(w, &result->code);
+	else
+		qdb_walk_text(w, result->cert, sizeof(result->cert));
 	qdb_walk_text(w, result->ca, sizeof(result->ca));
 	qdb_walk_rest(w, &result->state, &length);
 	if (!w->writing)

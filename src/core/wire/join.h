@@ -48,6 +48,7 @@ typedef struct QdbJoin
 typedef struct QdbJoinResult
 {
 	uint64_t	member;			/* 0: refused */
+	uint8_t		code;			/* of a refusal: QdbRefusalCode */
 	char		why[QDB_REASON_SIZE];	/* for a member: the slot that will be
 										 * dropped, if any */
 	char		cert[QDB_PEM_MAX];	/* of the new member; "": a company's are

@@ -99,6 +99,10 @@ walk_refusal(QdbWalker *w, void *fields)
 
 	qdb_walk_bool(w, &refusal->retry);
 	qdb_walk_text(w, refusal->text, sizeof(refusal->text));
+	if (w->writing ? refusal->code == QDB_REFUSED_NO_CODE : w->reader.pos >= w->reader.size)
+		return;
+	qdb_walk_u8(w, &refusal->code);
+	w->bad |= refusal->code == QDB_REFUSED_NO_CODE;
 }
 
 bool

@@ -23,6 +23,7 @@
 
 #include "core/wire/frame.h"
 #include "core/state/state.h"
+#include "core/wire/refusal.h"
 
 #define QDB_TRANSFER_VERSION	1	/* another one is refused in the greeting */
 #define QDB_TRANSFER_CHUNK		(128 * 1024)	/* most that one answer
@@ -63,6 +64,7 @@ typedef struct QdbStreamRefusal
 {
 	bool		retry;			/* may pass by itself: try again soon */
 	char		text[QDB_REASON_SIZE];
+	uint8_t		code;			/* QdbRefusalCode; sent only if there is one */
 } QdbStreamRefusal;
 
 /* What has to be equal on both sides, or not less on the asking one. */
@@ -149,7 +151,7 @@ typedef enum QdbTransferStatus
 {
 	QDB_TRANSFER_OK = 0,
 	QDB_TRANSFER_GONE,			/* no such file (any more) */
-	QDB_TRANSFER_FAILED			/* the bytes are the reason */
+	QDB_TRANSFER_FAILED			/* the bytes are the reason, and mask is its QdbRefusalCode */
 } QdbTransferStatus;
 
 /*

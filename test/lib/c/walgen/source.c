@@ -66,6 +66,7 @@ __wrap_qdb_fetch_wal(QdbFetch *fetch, TimeLineID timeline, XLogRecPtr start, XLo
 RETURNS(bool, qdb_fetch_finish, true)
 RETURNS(bool, qdb_fetch_fail, false)
 RETURNS(bool, qdb_fetch_met_damage, false)
+RETURNS(QdbRefusalCode, qdb_fetch_refusal, QDB_REFUSED_NO_CODE)
 RETURNS(const char *, qdb_fetch_error, "the source's answer was rejected")
 IGNORED(qdb_fetch_report)
 IGNORED(qdb_fetch_close)
