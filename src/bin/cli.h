@@ -96,9 +96,6 @@ extern PGresult *qdb_cli_query(int64_t timeout_ms, const char *sql,...) __attrib
 /* Connect, or find out again what the extension consists of.  A failure is like that of a statement. */
 extern bool qdb_cli_read_extension(void);
 
-/* Did the extension have this function or view at that time? */
-extern bool qdb_cli_extension_has(const char *name);
-
 /* Returns an allocated copy in which the extension's objects have their schema.  Literals must not contain \'. */
 extern char *qdb_cli_qualify(const char *sql);
 
@@ -110,9 +107,6 @@ extern bool qdb_cli_outcome_unknown(void);
 
 /* Did the server reject the statement? */
 extern bool qdb_cli_was_refused(void);
-
-/* Did it do so because its extension or its library lacks a function? */
-extern bool qdb_cli_lacks_function(void);
 
 /* Did a standby cancel the statement or the login, because its snapshot was in the way of replay? */
 extern bool qdb_cli_met_conflict(void);

@@ -54,7 +54,6 @@ static struct
 	char	   *message;
 	const char *hint;
 	bool		refused;		/* the server rejected the statement */
-	bool		no_function;
 	bool		sent;
 	bool		conflict;		/* with recovery */
 }			failure;
@@ -86,7 +85,6 @@ fail(const char *message, const char *hint)
 		failure.message[length - 1] = '\0';
 	failure.hint = hint;
 	failure.refused = false;
-	failure.no_function = false;
 	failure.sent = false;
 	/* libpq has no SQLSTATE for a failed login. */
 	failure.conflict = strstr(failure.message, "conflict with recovery") != NULL;
@@ -103,12 +101,6 @@ bool
 qdb_cli_was_refused(void)
 {
 	return failure.refused;
-}
-
-bool
-qdb_cli_lacks_function(void)
-{
-	return failure.no_function;
 }
 
 bool
@@ -259,7 +251,6 @@ execute(int64_t timeout_ms, const char *sql, int count, const char *const *param
 	fail(PQerrorMessage(connection), NULL);
 	failure.sent = true;
 	failure.refused = refused;
-	failure.no_function = refused && strcmp(PQresultErrorField(result, PG_DIAG_SQLSTATE), "42883") == 0;
 	failure.conflict |= is_conflict(result);
 	PQclear(result);
 	return NULL;
@@ -398,9 +389,9 @@ read_extension(void)
 	else if (PQntuples(result) == 0)
 		fail("extension \"quantadb\" is not installed in this database",
 			 "Specify a database that has the extension with --dbname, or run CREATE EXTENSION quantadb.");
-	else if (strcmp(version, "0.1.0") == 0 || strcmp(version, "0.2.0") == 0)
-		fail("extension \"quantadb\" is older than version 0.3.0 in this database",
-			 "When all members are upgraded, run ALTER EXTENSION quantadb UPDATE.");
+	else if (strverscmp(version, "0.5.0") < 0)
+		fail("extension \"quantadb\" is older than version 0.5.0 in this database",
+			 "When all members run release 0.5.0 or a later one, run ALTER EXTENSION quantadb UPDATE.");
 	else if (connection == NULL)
 		fail("server closed the connection unexpectedly", NULL);
 	PQclear(extension);
@@ -448,12 +439,6 @@ belongs_to_extension(const char *name, size_t length)
 			return true;
 	}
 	return false;
-}
-
-bool
-qdb_cli_extension_has(const char *name)
-{
-	return belongs_to_extension(name, strlen(name));
 }
 
 char *

@@ -5,7 +5,7 @@
  *
  * One statement collects everything into a JSON document.  The tables are
  * made from that document, so that they agree with the exit status.
- * The server says what the problems are, unless it is older than 0.5.0.
+ * The server says what the problems are.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,46 +18,24 @@
 
 #define CLEAR_SCREEN	"\033[H\033[2J"
 
-/* "listed" is a query that returns the rows of quantadb_problems, each with its rank in front. */
-#define REPORT_QUERY(listed) \
-	"WITH s AS MATERIALIZED (SELECT * FROM quantadb_status())," \
-	" n AS MATERIALIZED (SELECT * FROM quantadb_nodes)," \
-	" d AS MATERIALIZED (SELECT * FROM quantadb_differences)," \
-	" w AS MATERIALIZED (SELECT * FROM quantadb_pending)," \
-	" p(rank, node, name, severity, cause, runbook) AS MATERIALIZED (" listed ")," \
-	" report AS (SELECT" \
-	"  (SELECT CASE WHEN bool_or(severity = 'critical') THEN 'unavailable'" \
-	"   WHEN bool_or(severity = 'warning') THEN 'degraded' ELSE 'healthy' END FROM p) AS health," \
-	"  ARRAY(SELECT cause FROM p WHERE severity <> 'notice' ORDER BY rank, cause) AS problems, s.*," \
-	"  ARRAY(SELECT n FROM n ORDER BY name) AS nodes," \
-	"  ARRAY(SELECT d FROM d ORDER BY setting, node) AS differences," \
-	"  ARRAY(SELECT w FROM w ORDER BY node, needs) AS pending," \
-	"  ARRAY(SELECT slot FROM quantadb_slots slot ORDER BY name) AS slots," \
-	"  ARRAY(SELECT json_build_object('node', p.node, 'name', name, 'severity', severity, 'cause', cause," \
-	"   'runbook', runbook) FROM p ORDER BY rank, cause) AS problem_list FROM s)" \
-	" SELECT row_to_json(report), health, cluster, node, state, why_not FROM report"
-
-static const char *const report_query = REPORT_QUERY("SELECT row_number() OVER (), * FROM quantadb_problems");
-
-/* Before 0.5.0 the server has no list, so a few problems are derived from its other views. */
-static const char *const old_report_query = REPORT_QUERY(
-"SELECT rank, NULL::text, NULL::text, CASE rank WHEN 0 THEN 'critical' ELSE 'warning' END, cause, NULL::text FROM ("
-"  SELECT 0, 'no primary accepts writes' WHERE NOT EXISTS (SELECT FROM n WHERE state = 'primary')"
-"  UNION ALL SELECT 1, pg_catalog.format('node %s is %s', name, CASE state WHEN 'unknown' THEN 'unreachable'"
-"   WHEN 'follower' THEN 'not streaming' WHEN 'standby' THEN 'resynchronizing' ELSE state END)"
-"   FROM n WHERE state NOT IN ('primary', 'replica', 'router')"
-"  UNION ALL SELECT 2, pg_catalog.format('node %s: %s', node, why_not) FROM s"
-"   WHERE why_not NOT IN ('the node is not a voter', 'quantadb.priority is 0')"
-"  UNION ALL SELECT 2, pg_catalog.format('node %s: %s', name, n.why_not) FROM n, s"
-"   WHERE name <> node AND n.why_not LIKE 'clients cannot connect:%'"
-"  UNION ALL SELECT 2, pg_catalog.format('node %s does not listen for clients at %s', name, host) FROM n"
-"   WHERE sql_port IS NULL AND state IN ('primary', 'replica') AND why_not IS NULL"
-"  UNION ALL SELECT 2, pg_catalog.format('node %s could not reload its configuration', node)"
-"   FROM w WHERE needs = 'reload'"
-"  UNION ALL SELECT 3, 'automatic failover is paused' FROM s WHERE paused"
-"  UNION ALL SELECT 4, 'the loss of one more voter can stop writes' FROM s WHERE can_lose = 0 AND NOT paused"
-"  UNION ALL SELECT 5, 'members differ in ' || string_agg(DISTINCT setting, ', ') FROM d HAVING count(*) > 0"
-") derived(rank, cause)");
+static const char *const report_query =
+"WITH s AS MATERIALIZED (SELECT * FROM quantadb_status()),"
+" n AS MATERIALIZED (SELECT * FROM quantadb_nodes),"
+" d AS MATERIALIZED (SELECT * FROM quantadb_differences),"
+" w AS MATERIALIZED (SELECT * FROM quantadb_pending),"
+" p(rank, node, name, severity, cause, runbook) AS MATERIALIZED"
+"  (SELECT row_number() OVER (), * FROM quantadb_problems),"
+" report AS (SELECT"
+"  (SELECT CASE WHEN bool_or(severity = 'critical') THEN 'unavailable'"
+"   WHEN bool_or(severity = 'warning') THEN 'degraded' ELSE 'healthy' END FROM p) AS health,"
+"  ARRAY(SELECT cause FROM p WHERE severity <> 'notice' ORDER BY rank, cause) AS problems, s.*,"
+"  ARRAY(SELECT n FROM n ORDER BY name) AS nodes,"
+"  ARRAY(SELECT d FROM d ORDER BY setting, node) AS differences,"
+"  ARRAY(SELECT w FROM w ORDER BY node, needs) AS pending,"
+"  ARRAY(SELECT slot FROM quantadb_slots slot ORDER BY name) AS slots,"
+"  ARRAY(SELECT json_build_object('node', p.node, 'name', name, 'severity', severity, 'cause', cause,"
+"   'runbook', runbook) FROM p ORDER BY rank, cause) AS problem_list FROM s)"
+" SELECT row_to_json(report), health, cluster, node, state, why_not FROM report";
 
 enum
 {
@@ -89,7 +67,7 @@ static const char *const table_queries[] = {
 
 	"SELECT name AS \"NAME\", severity AS \"SEVERITY\", runbook AS \"RUNBOOK\""
 	" FROM json_to_recordset($1::json->'problem_list') AS p(name text, severity text, runbook text)"
-	" WHERE severity <> 'notice' AND name IS NOT NULL GROUP BY 1, 2, 3 ORDER BY 2, 1",
+	" WHERE severity <> 'notice' GROUP BY 1, 2, 3 ORDER BY 2, 1",
 
 	"SELECT cause AS \"NOTICE\", runbook AS \"RUNBOOK\""
 	" FROM json_to_recordset($1::json->'problem_list') AS p(severity text, cause text, runbook text)"
@@ -140,27 +118,10 @@ exit_status_of(const char *health)
 	return strcmp(health, "degraded") == 0 ? QDB_EXIT_DEGRADED : QDB_EXIT_FAILED;
 }
 
-/* The extension can have been updated before this member's library, so the view may exist and yet fail. */
-static PGresult *
-fetch_report(void)
-{
-	PGresult   *report = NULL;
-	bool		has_view;
-
-	if (!qdb_cli_read_extension())
-		return NULL;
-	has_view = qdb_cli_extension_has("quantadb_problems");
-	if (has_view)
-		report = qdb_cli_query(QDB_CLI_QUERY_MS, report_query, QDB_CLI_END);
-	if (!has_view || (report == NULL && qdb_cli_was_refused()))
-		report = qdb_cli_query(QDB_CLI_QUERY_MS, old_report_query, QDB_CLI_END);
-	return report;
-}
-
 static QdbExit
 show_status(bool json)
 {
-	PGresult   *report = fetch_report();
+	PGresult   *report = qdb_cli_read_extension() ? qdb_cli_query(QDB_CLI_QUERY_MS, report_query, QDB_CLI_END) : NULL;
 	QdbExit		status = QDB_EXIT_UNKNOWN;
 
 	if (report != NULL && PQgetisnull(report, 0, REPORT_CLUSTER))

@@ -186,12 +186,6 @@ call_verify(void)
 		if (result == NULL)
 			continue;
 		PQclear(result);
-		if (!qdb_cli_extension_has("quantadb_verify"))
-		{
-			qdb_cli_error("extension \"quantadb\" is older than version 0.5.0 in this database");
-			qdb_cli_hint("When all members are upgraded, run ALTER EXTENSION quantadb UPDATE.");
-			return NULL;
-		}
 		result = qdb_cli_query(RUN_MS, "SELECT quantadb_verify($1::bool, $2::int, $3::interval)",
 							   qdb_cli_option("repair") != NULL ? "t" : "f", rate != NULL ? rate : "0", timeout,
 							   QDB_CLI_END);

@@ -13,9 +13,6 @@
 
 /* ---- sources.c: a description of one server that cannot write its own ---- */
 
-/* From the views of release 0.4.0.  Returns false if a query has failed. */
-extern bool qdb_report_from_views(QdbReportText *out);
-
 /* Prints an error and returns false if this is not a readable data directory. */
 extern bool qdb_report_from_files(QdbReportText *out, const char *directory);
 

@@ -86,22 +86,6 @@ ask_members(int64_t timeout_ms)
 	return parts != NULL;
 }
 
-static bool
-read_views(void)
-{
-	QdbReportText text = new_text();
-	PGresult   *nodes = !qdb_report_from_views(&text) ? NULL :
-		qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT node, true FROM quantadb_status() UNION ALL"
-					  " SELECT name, false FROM quantadb_nodes, quantadb_status() WHERE name <> node ORDER BY 1",
-					  QDB_CLI_END);
-
-	for (int i = 0; nodes != NULL && i < Min(PQntuples(nodes), QDB_MAX_MEMBERS + 1); i++)
-		add_member(PQgetvalue(nodes, i, 0), strcmp(PQgetvalue(nodes, i, 1), "t") == 0 ? text.data : "",
-				   "the connected server or its extension is older than 0.5.0");
-	PQclear(nodes);
-	return nodes != NULL;
-}
-
 /* Prints why it has failed. */
 static QdbExit
 ask_cluster(int64_t timeout_ms)
@@ -119,11 +103,7 @@ ask_cluster(int64_t timeout_ms)
 		qdb_cli_hint("Connect as a member of the role quantadb_admin.");
 		return QDB_EXIT_FAILED;
 	}
-
-	/* Either the extension or the library can lack the function. */
-	if (ask_members(timeout_ms) || (qdb_cli_lacks_function() && read_views()))
-		return QDB_EXIT_OK;
-	return qdb_cli_report_failure();
+	return ask_members(timeout_ms) ? QDB_EXIT_OK : qdb_cli_report_failure();
 }
 
 static bool

@@ -1,9 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * sources.c
- *		Describe a server from its views or its files, if quantadb_report() is not available.
- *
- * The extension is updated last in an upgrade, so the function is missing even on members that have been upgraded.
+ *		Describe a server from its files, because it may be down.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,82 +16,6 @@
 
 /* The data directory of a witness or router member within that of its host; see witness/witness.h. */
 #define GUEST_DATA	"quantadb_witness/pg_replslot/"
-
-/* The first column is safe, and the second is free text. */
-static void
-put_text_row(QdbReportText *out, const PGresult *rows, int row)
-{
-	char		text[2 * QDB_REASON_SIZE];
-
-	qdb_redact_text(PQgetvalue(rows, row, 1), text, sizeof(text));
-	qdb_report_line(out, "%s%s", PQgetvalue(rows, row, 0), text);
-}
-
-static void
-put_event_row(QdbReportText *out, const PGresult *rows, int row)
-{
-	QdbJournalEntry entry = {
-		.number = strtoull(PQgetvalue(rows, row, 0), NULL, 10),
-		.time_us = strtoll(PQgetvalue(rows, row, 1), NULL, 10),
-		.epoch = strtoull(PQgetvalue(rows, row, 2), NULL, 10)
-	};
-
-	strlcpy(entry.event, PQgetvalue(rows, row, 3), sizeof(entry.event));
-	strlcpy(entry.node, PQgetvalue(rows, row, 4), sizeof(entry.node));
-	strlcpy(entry.reason, PQgetvalue(rows, row, 5), sizeof(entry.reason));
-	qdb_report_event(out, &entry);
-}
-
-static void
-put_setting_row(QdbReportText *out, const PGresult *rows, int row)
-{
-	qdb_report_setting(out, PQgetvalue(rows, row, 0), strcmp(PQgetvalue(rows, row, 1), "f") != 0,
-					   PQgetvalue(rows, row, 2), PQgetvalue(rows, row, 3));
-}
-
-static const struct
-{
-	const char *title;
-	void		(*put_row) (QdbReportText *out, const PGresult *rows, int row);
-	const char *query;
-}			sections[] = {
-	{"Server", put_text_row,
-		"SELECT 'postgresql: ' || version(), '' UNION ALL"
-		" SELECT format('quantadb: installed=%s available=%s', installed_version, default_version), ''"
-		"  FROM pg_available_extensions WHERE name = 'quantadb' UNION ALL"
-		" SELECT format('node: %s %s cluster=%s primary=%s epoch=%s timeline=%s raft=%s why_not: ', node, state,"
-		"  cluster, \"primary\", epoch, timeline, raft_state), why_not FROM quantadb_status()"
-	},
-	{"Members", put_text_row,
-		"SELECT format('%s %s %s host=%s region=%s wal_end=%s upstream=%s why_not: ', name, role, state, host, region,"
-		" wal_end, upstream), why_not FROM quantadb_nodes"
-	},
-	{"Journal", put_event_row,
-		"SELECT number, (extract(epoch FROM time) * 1000000)::int8, epoch, event, node, reason FROM quantadb_journal"
-		" ORDER BY number"
-	},
-	{"Settings", put_setting_row,
-		"SELECT name, value !~ '^([0-9]+(ms|B)|on|off|quorum|async)$', value, 'cluster' FROM quantadb_settings"
-		" UNION ALL SELECT name, vartype = 'string', setting, source FROM pg_settings WHERE source <> 'default'"
-	},
-};
-
-bool
-qdb_report_from_views(QdbReportText *out)
-{
-	for (int i = 0; i < lengthof(sections); i++)
-	{
-		PGresult   *rows = qdb_cli_query(QDB_CLI_QUERY_MS, sections[i].query, QDB_CLI_END);
-
-		if (rows == NULL)
-			return false;
-		qdb_report_section(out, sections[i].title);
-		for (int row = 0; row < PQntuples(rows); row++)
-			sections[i].put_row(out, rows, row);
-		PQclear(rows);
-	}
-	return true;
-}
 
 /* Leaves the rest of the buffer alone if the file is shorter.  Returns false with errno set. */
 static bool

@@ -101,15 +101,6 @@ subtest 'refusals' => sub {
 	like((report(1, '-D', $c->{dir}))[0], qr/\A3 .*PG_VERSION/, 'a directory that is no data directory');
 };
 
-subtest 'an extension of release 0.4.0' => sub {
-	$c->sql(1, 'CREATE DATABASE old');
-	QuantaCluster::psql($c->conninfo(1) . ' dbname=old', q{CREATE EXTENSION quantadb VERSION '0.4.0'});
-	my ($outcome, $files) = report(1, qw(-d old));
-	like($outcome, qr/\A1 n1: incomplete, .*older than 0\.5\.0\nn2: missing/, 'only the connected member is included');
-	like($files->{'node-n1'}, qr/installed=0\.4\.0.*^n3 witness .* join node=n2: .*^work_mem = 4321 /ms,
-		'from its views');
-};
-
 subtest 'a member that is frozen or dead' => sub {
 	$c->freeze(2);
 	my ($outcome, $files) = report(1, '--timeout=1');

@@ -93,12 +93,6 @@ subtest 'no commit completes' => sub {
 	row_becomes(2, 'commits_stalled', '', 'the problem leaves');
 };
 
-subtest 'the extension is older than the list' => sub {
-	$c->sql(1, 'CREATE DATABASE old');
-	QuantaCluster::psql($c->conninfo(1) . ' dbname=old', q{CREATE EXTENSION quantadb VERSION '0.4.0'});
-	like(join(' ', quantadb($c, 1, qw(status -d old))), qr/^1 .*^automatic failover is paused$/ms, 'the program still judges');
-};
-
 $c->sql(1, 'SELECT quantadb_resume()');
 $c->sql_becomes($_, $serious, '', "n$_ finds nothing wrong at the end") for $c->all;
 done_testing();

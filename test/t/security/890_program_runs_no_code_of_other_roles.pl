@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaOldScripts;
 use QuantaPlanted qw(run_as plant planted_calls);
 use QuantaProgram qw(quantadb);
 use Test::More;
@@ -39,10 +40,8 @@ run_as($c, 'app', 'old', q{
 	CREATE VIEW quantadb_problems (node, name, severity, cause, runbook) AS SELECT note_call('view'), '', '', '', '';
 	CREATE FUNCTION quantadb_report(interval, OUT node text, OUT report text, OUT missing text)
 	BEGIN ATOMIC SELECT note_call('quantadb_report'), '', ''; END});
-runs('old', 'status', qr/^1 Cluster \S+ is degraded/);
-runs('old', 'drain n1 --timeout 0.1', qr/^2 .*quantadb_drain.* does not exist/);
-runs('old', 'verify', qr/^3 .*older than version 0.5.0/);
-runs('old', "report $c->{dir}/report.tar", qr/^1 n1: incomplete/);
+runs('old', $_, qr/^3 .*older than version 0[.]5[.]0.*ALTER EXTENSION quantadb UPDATE/s)
+  for 'status', 'drain n1 --timeout 0.1', 'verify', "report $c->{dir}/report.tar";
 like(($c->sql_try(1, "\\connect old\nALTER EXTENSION quantadb UPDATE"))[2], qr/not a member of extension/,
 	'the update does not adopt such an object');
 
