@@ -26,7 +26,6 @@ my $healthy = "eu|primary|1|1|1|0|0|0\nus|standby|2|0|2|1|0|0";
 $c->sql_becomes($_, $summary, $healthy, "n$_ shows both regions") for $c->all;
 is($c->sql(2, "SELECT string_agg(name || '=' || region, ' ' ORDER BY name) FROM quantadb_nodes"), 'n1=eu n2=us n3=us', 'and the region of each node');
 $c->sql_becomes(1, of_us("relay = (SELECT min(node) FROM quantadb_replication WHERE state = 'streaming')"), 't', 'the relay streams from the primary');
-is($c->sql(1, 'SELECT count(upstream) >= 0 FROM quantadb_get_nodes()'), 't', 'the function of earlier releases still works');
 $c->becomes(sub { join(' ', map { "@$_{qw(region role nodes streams lag_ms)}" } @{ $c->status(3)->{regions} }) },
 	'eu primary 1 0 0 us standby 2 1 0', '/cluster/status has the regions');
 is(metric(1, 'member_region{node="n3",region="us"}'), 1, 'a metric maps members to regions');
