@@ -185,7 +185,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.note_purge IS 'record the greatest clocks of purged versions';
 
--- A peer of version 0.3.0 makes no such offer, and its rows are taken as they come.
+-- The rows of a copy that follows no offer with data are taken as they come.
 CREATE FUNCTION quantadb_mm.missed_purge(table_id int, peer text, writer text, clock bigint) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT CASE WHEN $3 IS NOT NULL THEN EXISTS (SELECT FROM quantadb_mm.purged p

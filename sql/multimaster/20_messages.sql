@@ -23,8 +23,8 @@
 --	l		an entry of a schema's log		see quantadb_mm.append()
 --	a		an entry has been applied		number
 --
--- Version 0.3.0 knows w, c, o and r, and ignores an offer's data.  Only that version sends r.  It also
--- ignores the empty target, which therefore addresses all peers of a later version.
+-- A null or empty target addresses all peers.  Only version 0.3.0 has sent r, or an offer without data.  A slot can
+-- still have these after both regions are updated, and an offer answers both.
 
 CREATE FUNCTION quantadb_mm.send_message(target text, kind "char", name text, data jsonb DEFAULT NULL) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -146,9 +146,7 @@ BEGIN
 	WHEN 'f' THEN
 		PERFORM quantadb_mm.advance_exchange(t, origin, false, true);
 	WHEN 'r' THEN
-		-- The peer's copy was in the same transaction.
-		PERFORM quantadb_mm.send_copy(origin, name);
-		PERFORM quantadb_mm.advance_exchange(t, origin, true, true);
+		PERFORM quantadb_mm.send_offer(t, origin, false);
 	ELSE
 		RAISE protocol_violation USING
 			MESSAGE = format('unrecognized message type "%s" from region "%s"', kind, origin),

@@ -33,8 +33,6 @@ DECLARE
 	series uuid := gen_random_uuid();
 BEGIN
 	IF data IS NULL THEN
-		-- Version 0.3.0 marks the end of its copy only if that answers an offer.
-		PERFORM quantadb_mm.send_copy(origin, t.name);
 		PERFORM quantadb_mm.send_offer(t, origin, false);
 		RETURN;
 	END IF;
@@ -147,22 +145,6 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.answer_request IS 'send the batch that a peer asks for';
-
--- For a peer of version 0.3.0.  Rows and versions are read under one snapshot.  A later write has a greater
--- version, so it does not matter whether it reaches the peer before or after the copy.
-CREATE FUNCTION quantadb_mm.send_copy(target text, name text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.name = $2);
-	next jsonb := '{"part": "deleted"}';
-BEGIN
-	WHILE next IS NOT NULL LOOP
-		next := quantadb_mm.send_batch(t, target, next, NULL);
-	END LOOP;
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.send_copy(text, text) IS
-	'send a peer all rows, deleted keys and conflicts of a shared table';
 
 -- Writes wait for both directions, because the peer answers our outdated rows with the deletes that it has purged.
 CREATE FUNCTION quantadb_mm.advance_exchange(t quantadb_mm.tables, peer text, received bool, sent bool) RETURNS void

@@ -94,7 +94,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.check_new_column IS
 	'raise an error if the existing rows could get other values in another region';
 
--- A region of version 0.3.0 would round a value that is too precise for its type.
+-- A region of version 0.3.0 can still read its slot here, and would round a value that is too precise for its type.
 CREATE FUNCTION quantadb_mm.check_new_type(t quantadb_mm.tables, name text, old text, new text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE

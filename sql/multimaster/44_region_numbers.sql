@@ -136,17 +136,12 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.marks_of IS 'the marks of a shared table, without positions';
 
--- Version 0.3.0 has no ranges.  Such a peer claims a number after its update.
 CREATE FUNCTION quantadb_mm.claim_at(peer text, conninfo text, wanted int, taken jsonb) RETURNS jsonb
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-	RETURN quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.claim_number(%L, %L, %L, %L)',
-		quantadb_mm.region_name(), wanted, quantadb_mm.current_number(), taken), 60000);
-EXCEPTION WHEN undefined_function THEN
-	RETURN NULL;
-END
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.claim_number(%L, %L, %L, %L)',
+		quantadb_mm.region_name(), wanted, quantadb_mm.current_number(), taken), 60000)::jsonb
 $$;
-COMMENT ON FUNCTION quantadb_mm.claim_at IS 'call claim_number() on a peer; null if its version lacks that';
+COMMENT ON FUNCTION quantadb_mm.claim_at IS 'call claim_number() on a peer';
 
 CREATE FUNCTION quantadb_mm.trade_marks(peer text, conninfo text, marks jsonb, own int) RETURNS jsonb
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$

@@ -145,14 +145,13 @@ COMMENT ON FUNCTION quantadb_mm.carry_versions IS
 	'make the rows of a table that is shared again count as rows from before the sharing';
 
 -- A counter's value would be added to the increments that it already includes, if one region has kept the
--- totals and another has not.  Version 0.3.0 does not say whether it has.
-CREATE FUNCTION quantadb_mm.check_totals(t quantadb_mm.tables, has_totals bool, peers jsonb) RETURNS void
+-- totals and another has not.
+CREATE FUNCTION quantadb_mm.check_totals(t quantadb_mm.tables, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	peer text := (SELECT min(key) FROM jsonb_each(peers)
-		WHERE t.counters <> '{}' AND CASE WHEN has_totals THEN NOT value ? 'writers'
-		ELSE quantadb_mm.has_forgotten(t,
-			coalesce(value -> 'writers' -> t.name, value -> 'former' -> t.relation::text -> 'writers')) END);
+		WHERE t.counters <> '{}' AND quantadb_mm.has_forgotten(t,
+			coalesce(value -> 'writers' -> t.name, value -> 'former' -> t.relation::text -> 'writers')));
 BEGIN
 	IF peer IS NOT NULL AND quantadb_mm.query_as_owner(t.name, format('SELECT EXISTS (SELECT FROM ONLY %s WHERE %s)',
 			t.relation, (SELECT string_agg(format('%I <> 0', c), ' OR ') FROM unnest(t.counters) c)))::bool THEN
@@ -160,10 +159,8 @@ BEGIN
 			MESSAGE = format('cannot share table %s: its counters could include increments that region "%s" has counted already',
 				t.relation, peer),
 			DETAIL = 'This region has shared the table before.',
-			HINT = CASE WHEN has_totals THEN 'Update extension quantadb_multimaster in that region first.'
-				ELSE
-					'Share the table while it is empty, or call quantadb_unshare() with forget => true in all regions first.'
-					END;
+			HINT = 'Share the table while it is empty, '
+				'or call quantadb_unshare() with forget => true in all regions first.';
 	END IF;
 END
 $$;
@@ -258,11 +255,7 @@ BEGIN
 	SELECT key AS peer, p ->> 'region' AS region, p ->> 'term' AS term INTO known
 	FROM jsonb_each(peers), LATERAL (SELECT value -> 'homes' -> name) peer (p) WHERE p IS NOT NULL
 	ORDER BY p ->> 'term' COLLATE "C" DESC LIMIT 1;
-	IF EXISTS (SELECT FROM jsonb_each(peers) WHERE NOT value ? 'homes') THEN
-		RAISE feature_not_supported USING
-			MESSAGE = format('cannot give %s a home while a peer has version 0.3.0', name),
-			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
-	ELSIF known.region <> home THEN
+	IF known.region <> home THEN
 		RAISE invalid_parameter_value USING
 			MESSAGE = format('the home of %s is region "%s" according to region "%s"', name, known.region, known.peer),
 			HINT = 'Name the same home in all regions. Use quantadb_move_home() to change it.';
@@ -311,10 +304,6 @@ BEGIN
 			RAISE WARNING 'the rows of table % will be replaced with those of region "%"', relation, options ->> 'home'
 				USING HINT = 'Rows that differ will appear in quantadb_conflicts.';
 		END IF;
-	ELSIF t.delete_wins AND EXISTS (SELECT FROM jsonb_each(peers) WHERE NOT value ? 'homes') THEN
-		RAISE feature_not_supported USING
-			MESSAGE = format('cannot share table %s with "delete_wins" while a peer has version 0.3.0', relation),
-			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
 	ELSE
 		former := quantadb_mm.resume(t, peers);
 		t.id := former.table_id;
@@ -322,7 +311,7 @@ BEGIN
 		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name()));
 		PERFORM quantadb_mm.reload();
 		PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
-		PERFORM quantadb_mm.check_totals(t, former.table_id IS NOT NULL, peers);
+		PERFORM quantadb_mm.check_totals(t, peers) WHERE former.table_id IS NULL;
 		PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p
 		WHERE quantadb_mm.lacks_own_writes(t, p.value);
 	END IF;
@@ -410,7 +399,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.share IS
 	'share a table; a home table with its partitions, and with the tables that it references';
 
--- The new arguments have no defaults, so a call without them finds only the function of version 0.3.0.
+-- The further arguments of the other forms have no defaults, so a call without them finds only this function.
 CREATE FUNCTION @extschema@.quantadb_share(
 	relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}') RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$

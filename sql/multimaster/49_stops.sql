@@ -212,14 +212,12 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.stop_for_drop IS 'require_stop() for those tables that another region can write';
 
 -- A table that no region has written may stay a home table.  Any other is taken only if it can get its kind back,
--- and if the snapshot can see the versions that the drain brings.  A peer of version 0.4.0 would apply the earlier
--- rows of this transaction after the change of the kind.
+-- and if the snapshot can see the versions that the drain brings.
 CREATE FUNCTION quantadb_mm.take(t quantadb_mm.tables, refusal text, only_unused bool) RETURNS bool
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	tables quantadb_mm.tables[];
 	member quantadb_mm.tables;
-	older text;
 BEGIN
 	IF t.kind = 'home' OR NOT quantadb_mm.is_sending(t.relation) THEN
 		RETURN false;
@@ -238,13 +236,6 @@ BEGIN
 	END IF;
 	tables := quantadb_mm.with_owned_parents(ARRAY[t.relation]);
 	PERFORM quantadb_mm.require_stop(quantadb_mm.replicated_schema(t.relation), tables, refusal);
-	older := (SELECT min(name) FROM quantadb_mm.peers
-		WHERE quantadb_mm.ask_region(name, 'to_regproc(''quantadb_mm.take'')', 'infinity') IS NULL);
-	IF older IS NOT NULL THEN
-		RAISE feature_not_supported USING MESSAGE = refusal,
-			DETAIL = format('Region "%s" has an earlier version of extension quantadb_multimaster.', older),
-			HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions first.';
-	END IF;
 	FOREACH member IN ARRAY tables LOOP
 		INSERT INTO quantadb_mm.pending (what, relation, data)
 		VALUES ('taken', member.relation, quantadb_mm.options_of(member) - 'since');

@@ -43,7 +43,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.laggard IS
 	'a region that has not confirmed everything before the mark; null if there is none';
 
--- The result is this region itself if it has unfinished work.  A peer of version 0.3.0 then waits too.
+-- The result is this region itself if it has unfinished work.
 CREATE FUNCTION quantadb_mm.behind(mark jsonb) RETURNS text
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(quantadb_mm.laggard(mark),
@@ -90,8 +90,7 @@ COMMENT ON FUNCTION quantadb_mm.mark_regions(timestamptz) IS
 -- In one round, every region marks its WAL, and waits until all its slots have confirmed the mark and it
 -- has no unfinished work.  A subscriber confirms a message only when its quorum has the transaction that
 -- applied it, and with it any message that it wrote in answer.  The next round delivers those.  The longest
--- chain is that of version 0.3.0: an offer, its answer with a request, the answer to that, and the conflicts
--- found in it.
+-- chain is an offer, its answer with a request, the answer to that, and the conflicts found in it.
 CREATE FUNCTION @extschema@.quantadb_wait_for_peers(timeout interval DEFAULT '1 min') RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE

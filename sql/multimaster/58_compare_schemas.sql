@@ -55,12 +55,7 @@ BEGIN
 		RAISE invalid_parameter_value USING MESSAGE = 'timeout must be greater than zero';
 	END IF;
 	FOR peer IN SELECT name FROM quantadb_mm.peers ORDER BY 1 LOOP
-		BEGIN
-			RETURN QUERY SELECT peer, * FROM quantadb_mm.schema_differences(peer, NULL, deadline);
-		EXCEPTION WHEN undefined_function THEN
-			RAISE feature_not_supported USING MESSAGE = format('peer "%s" cannot compare schemas', peer),
-				HINT = 'Run ALTER EXTENSION quantadb_multimaster UPDATE there.';
-		END;
+		RETURN QUERY SELECT peer, * FROM quantadb_mm.schema_differences(peer, NULL, deadline);
 	END LOOP;
 END
 $$;
@@ -82,7 +77,6 @@ END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_accept_difference IS 'allow an object to differ between regions, or end that';
 
--- Regions upgrade one at a time, so an old home of an earlier version can still hand over.
 CREATE FUNCTION quantadb_mm.check_same_schema(home text, names text[], force bool, deadline timestamptz) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -100,9 +94,6 @@ BEGIN
 			MESSAGE = format('cannot move the home here: the schema differs from that of region "%s"', home),
 			HINT = 'See quantadb_compare_schemas(). Remove each difference, or call quantadb_accept_difference().';
 	END IF;
-EXCEPTION WHEN undefined_function THEN
-	RAISE WARNING 'region "%" has an earlier version of extension quantadb_multimaster', home USING
-		DETAIL = 'The schemas are not compared, and sequences without a range do not move.';
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_same_schema IS 'refuse a move if its tables or schemas differ in the old home';
@@ -120,8 +111,8 @@ BEGIN
 		positions := quantadb_mm.ask(peer, format('SELECT quantadb_mm.sequence_positions(%L)', names), 20000);
 		differing := ARRAY(SELECT object FROM quantadb_mm.schema_differences(peer, NULL, now()) WHERE NOT accepted);
 	EXCEPTION WHEN OTHERS THEN
-		-- A peer that is away or behind is reported by other means, and one of an earlier version lacks the functions.
-		failure := CASE WHEN left(SQLSTATE, 2) NOT IN ('08', '40', '55', '57') AND SQLSTATE <> '42883' THEN SQLERRM END;
+		-- A peer that is away, behind or too old is reported by other means.
+		failure := CASE WHEN left(SQLSTATE, 2) NOT IN ('08', '40', '55', '57') THEN SQLERRM END;
 	END;
 	PERFORM quantadb_mm.note_positions(names, positions);
 	INSERT INTO quantadb_mm.schema_checks AS c VALUES (peer, clock_timestamp(), differing, failure)

@@ -63,7 +63,7 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 	qdb_version_from_datum(table, message->tts_values[QDB_CHANGE_VERSION], &change.version);
 	if (change.copy && batch->relid != table->relid)
 	{
-		batch->maybe_purged = qdb_extension_is_updated() && qdb_missed_purge(table, origin, NULL);
+		batch->maybe_purged = qdb_missed_purge(table, origin, NULL);
 		batch->relid = table->relid;
 	}
 	change.maybe_purged = change.copy && batch->maybe_purged;
@@ -76,13 +76,13 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 	error_context_stack = context.previous;
 }
 
-/* The empty target stands for all regions that have version 0.4.0 or later of the extension. */
+/* The empty target stands for all regions, like a null one. */
 static bool
 is_for_us(const QdbSharedTable *table, const char *origin, const char *target)
 {
 	if (strcmp(origin, table->region) == 0)
 		return false;
-	return target == NULL || (target[0] == '\0' ? qdb_extension_is_updated() : strcmp(target, table->region) == 0);
+	return target == NULL || target[0] == '\0' || strcmp(target, table->region) == 0;
 }
 
 static const char *
@@ -196,8 +196,6 @@ apply_home_message(QdbBatch *batch)
 			values[QDB_CHANGE_DATA]
 		};
 
-		if (!qdb_extension_is_updated())
-			return;
 		qdb_apply_net_changes(batch);
 		qdb_run_internal(&home_message_call, arguments,
 						 (bool[]) {false, false, false, false, batch->slot->tts_isnull[QDB_CHANGE_DATA]});

@@ -42,6 +42,7 @@ qdb_new_batch(void)
 {
 	QdbBatch   *batch = palloc0(sizeof(QdbBatch));
 
+	qdb_require_supported_version();
 	batch->messages = tuplestore_begin_heap(false, false, work_mem);
 	batch->slot = MakeSingleTupleTableSlot(message_descriptor(), &TTSOpsMinimalTuple);
 	return batch;

@@ -64,6 +64,7 @@ qdb_sql_send_change(PG_FUNCTION_ARGS)
 	bool		nulls[QDB_NCHANGE_COLUMNS];
 
 	PreventCommandIfReadOnly("quantadb_mm.send()");
+	qdb_require_supported_version();
 	for (int i = 0; i < QDB_NCHANGE_COLUMNS; i++)
 	{
 		values[i] = PG_GETARG_DATUM(i);

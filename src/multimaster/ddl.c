@@ -78,7 +78,7 @@ static void
 check_explain(const RangeVar *relation)
 {
 	if (relation == NULL || !qdb_replicate_ddl || relation->relpersistence == RELPERSISTENCE_TEMP ||
-		!qdb_extension_is_updated() || !qdb_has_multimaster())
+		!qdb_has_multimaster())
 		return;
 	qdb_call_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
 }

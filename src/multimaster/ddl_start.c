@@ -16,20 +16,18 @@
 #include "catalog/objectaddress.h"
 #include "catalog/partition.h"
 #include "catalog/pg_type.h"
-#include "commands/extension.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/syscache.h"
 
 #include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 
-static const Oid prepare_types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};
 static QdbStatement prepare_call = {
-	"SELECT WHERE quantadb_mm.prepare_command($1, $2, $3, $4)", lengthof(prepare_types), prepare_types
+	"SELECT WHERE quantadb_mm.prepare_command($1, $2, $3, $4)",
+	4, (const Oid[]) {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID}
 };
 static QdbStatement drop_call = {
 	"SELECT quantadb_mm.prepare_drop($1, $2, $3)", 3, (const Oid[]) {OIDOID, OIDARRAYOID, TEXTARRAYOID}
@@ -44,22 +42,6 @@ static QdbStatement column_name_call = {
 	"SELECT quantadb_mm.prepare_column_name($1, $2, $3, $4)", 4, (const Oid[]) {OIDOID, OIDOID, TEXTOID, TEXTOID}
 };
 static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
-
-/* In a database without the extension, any role with CREATE could make a schema and functions with our names. */
-bool
-qdb_has_multimaster(void)
-{
-	return OidIsValid(get_extension_oid("quantadb_multimaster", true));
-}
-
-/* The library also serves the versions of the extension that lack these functions. */
-static bool
-can_prepare(void)
-{
-	return SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum("prepare_command"),
-								 PointerGetDatum(buildoidvector(prepare_types, lengthof(prepare_types))),
-								 ObjectIdGetDatum(get_namespace_oid(QDB_MM_SCHEMA, true))) && qdb_has_multimaster();
-}
 
 /* Will CREATE INDEX IF NOT EXISTS be skipped? */
 bool
@@ -153,7 +135,7 @@ qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block)
 {
 	bool		stops = traits->destroys || traits->restricts || in_block;
 
-	if (traits->locked == NIL || traits->concurrent || !can_prepare())
+	if (traits->locked == NIL || traits->concurrent || !qdb_has_multimaster())
 		return false;
 	if (!prepare(traits->locked, oid_array(stops ? traits->locked : NIL, traits->narrows),
 				 traits->destroys ? "destroys" : traits->restricts ? "restricts" : "locks"))
@@ -172,7 +154,7 @@ prepare_name(Oid schema, const char *name, Oid relid)
 		ObjectIdGetDatum(GetUserId()), ObjectIdGetDatum(schema), CStringGetTextDatum(name), ObjectIdGetDatum(relid)
 	};
 
-	if (OidIsValid(schema) && can_prepare())
+	if (OidIsValid(schema) && qdb_has_multimaster())
 		qdb_call_internal(&name_call, values, NULL);
 }
 
@@ -184,7 +166,7 @@ prepare_column_name(const RenameStmt *statement)
 		CStringGetTextDatum(statement->subname), CStringGetTextDatum(statement->newname)
 	};
 
-	if (can_prepare())
+	if (qdb_has_multimaster())
 		qdb_call_internal(&column_name_call, values, NULL);
 }
 
@@ -218,7 +200,7 @@ qdb_prepare_copy(const List *sources)
 	{
 		accumArrayResult(oids, ObjectIdGetDatum(lfirst_oid(cell)), false, OIDOID, CurrentMemoryContext);
 	}
-	if (can_prepare())
+	if (qdb_has_multimaster())
 		(void) prepare(NIL, makeArrayResult(oids, CurrentMemoryContext), "copies");
 }
 
@@ -232,8 +214,8 @@ qdb_prepare_utility(const Node *statement)
 	const LockStmt *lock = (const LockStmt *) statement;
 
 	if (IsA(statement, LockStmt) && lock->mode == AccessExclusiveLock && !lock->nowait && IsTransactionBlock() &&
-		!IsolationUsesXactSnapshot() && !XactReadOnly && can_prepare())
+		!IsolationUsesXactSnapshot() && !XactReadOnly && qdb_has_multimaster())
 		(void) prepare(NIL, oid_array(lock->relations, false), "restricts");
-	else if (IsA(statement, ReassignOwnedStmt) && can_prepare())
+	else if (IsA(statement, ReassignOwnedStmt) && qdb_has_multimaster())
 		qdb_call_internal(&reassign_call, NULL, NULL);
 }

@@ -46,7 +46,6 @@ extern bool qdb_names_time(Node *raw_expression);
 extern bool qdb_converts_alike(const AlterTableStmt *statement, const char *source);
 
 /* ddl_start.c */
-extern bool qdb_has_multimaster(void);
 extern bool qdb_index_exists(const IndexStmt *statement);
 extern bool qdb_alters_nothing(const AlterTableStmt *statement);
 extern bool qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block);

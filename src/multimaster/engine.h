@@ -197,7 +197,8 @@ extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 
 /* shared_table.c */
 extern Oid	qdb_internal_relation(const char *name);
-extern bool qdb_extension_is_updated(void);
+extern bool qdb_has_multimaster(void);
+extern void qdb_require_supported_version(void);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);
 extern QdbSharedTable *qdb_open_shared_table(text *name, QdbSavedUser *saved);

@@ -117,14 +117,18 @@ qdb_first_remote_command(int server_version)
 }
 
 /*
- * The first query on a connection to a peer.  If the extension has been dropped
- * there, a user could have made a schema and functions with our names.
+ * The first query on a connection to a peer, which refuses one that is too old.  If the extension has been dropped
+ * there, a user could have made a schema and functions with our names.  The log and quantadb_peers show no hint.
  */
 char *
 qdb_first_remote_query(int server_version, const char *query)
 {
-	return psprintf("%sBEGIN; DO $$BEGIN "
-					"IF NOT EXISTS (SELECT FROM pg_extension WHERE extname = 'quantadb_multimaster') THEN "
+	return psprintf("%sBEGIN; DO $$DECLARE "
+					"version text := (SELECT extversion FROM pg_extension WHERE extname = 'quantadb_multimaster'); "
+					"BEGIN IF version IS NULL THEN "
 					"RAISE invalid_schema_name USING MESSAGE = 'extension \"quantadb_multimaster\" does not exist'; "
+					"ELSIF version IN ('0.3.0', '0.4.0') THEN "
+					"RAISE object_not_in_prerequisite_state USING MESSAGE = 'the region is older than version 0.5.0; "
+					"install that release or a later one there, and run ALTER EXTENSION quantadb_multimaster UPDATE'; "
 					"END IF; END$$; COMMIT; %s", qdb_first_remote_command(server_version), query);
 }

@@ -89,8 +89,8 @@ qdb_capture_home_key(QdbSharedTable *table, const QdbRow *written, const QdbRow 
 
 /*
  * A removal can also be half of an update, which must not take an ON DELETE action.  That of a
- * delete has no target, which means the same to release 0.4.0 as the empty one.  A row that moves
- * to another partition fires the same trigger as a delete.
+ * delete has no target, and the other one an empty target.  A row that moves to another partition
+ * fires the same trigger as a delete.
  */
 void
 qdb_capture_home_delete(QdbSharedTable *table, const QdbRow *old)

@@ -15,18 +15,15 @@
 #include "postgres.h"
 
 #include "access/xact.h"
-#include "catalog/namespace.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "utils/guc.h"
-#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 #include "base/base.h"
-#include "multimaster/ddl_support.h"
 #include "multimaster/engine.h"
 #include "multimaster/peers.h"
 #include "multimaster/rights.h"
@@ -38,16 +35,6 @@
 #define MAX_ROWS_PER_STEP	10000
 
 PGDLLEXPORT void qdb_peer_worker_main(Datum arg);
-
-static bool has_upkeep = false;
-
-bool
-qdb_extension_has_upkeep(void)
-{
-	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
-
-	return OidIsValid(schema) && OidIsValid(get_relname_relid("schema_checks", schema));
-}
 
 static int
 interval_seconds(void)
@@ -79,9 +66,8 @@ run(const char *query, int64 *results)
 {
 	SetCurrentStatementStartTimestamp();
 	StartTransactionCommand();
-	if (!qdb_may_write() || !qdb_extension_is_updated() || !qdb_has_multimaster())
+	if (!qdb_may_write() || !qdb_has_multimaster())
 		proc_exit(0);
-	has_upkeep = qdb_extension_has_upkeep();
 	SPI_connect();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	pgstat_report_activity(STATE_RUNNING, query);
@@ -116,9 +102,7 @@ report(void)
 {
 	int64		gauges[6] = {0};
 
-	run("SELECT * FROM quantadb_mm.gauges(), quantadb_mm.low_sequences()", gauges);
-	if (has_upkeep)
-		run("SELECT quantadb_mm.differing_objects()", &gauges[5]);
+	run("SELECT * FROM quantadb_mm.gauges(), quantadb_mm.low_sequences(), quantadb_mm.differing_objects()", gauges);
 	qdb_publish_peer_gauges(&(QdbPeerGauges) {gauges[0], gauges[1], gauges[2], gauges[3], gauges[4], gauges[5]});
 	return gauges[0] > 0;
 }
@@ -143,9 +127,9 @@ keep_up(void)
 	int64		checked = 0;
 	int64		purged;
 
-	if (has_upkeep && qdb_compare_rate > 0)
+	if (qdb_compare_rate > 0)
 		run(psprintf("SELECT quantadb_mm.check_schemas_due(%d)", qdb_compare_interval_s), &checked);
-	if (has_upkeep && qdb_keep_deleted_s >= 0)
+	if (qdb_keep_deleted_s >= 0)
 		run(psprintf("SELECT quantadb_mm.purge_due(%d)", qdb_keep_deleted_s), &purged);
 	return checked > 0;
 }

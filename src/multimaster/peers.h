@@ -31,9 +31,6 @@ extern const char *qdb_cluster_history(void);
 extern void qdb_keep_peer_worker(void);
 extern void qdb_retry_held_soon(void);
 
-/* Whether the extension has the SQL that compares schemas, purges keys and measures held changes. */
-extern bool qdb_extension_has_upkeep(void);
-
 /* ---- arrivals.c: when a write of another region last became visible in each table ---- */
 
 extern void qdb_arrivals_shmem_request(void);

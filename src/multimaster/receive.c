@@ -105,7 +105,7 @@ check_held_size(void)
 	int64		limit = qdb_max_held_kb * INT64CONST(1024);
 	bool		isnull;
 
-	if ((held_bytes >= 0 && held_bytes < limit) || !qdb_extension_has_upkeep())
+	if (held_bytes >= 0 && held_bytes < limit)
 		return;
 	SPI_connect();
 	qdb_run_internal(&size_query, &origin, NULL);
@@ -154,19 +154,14 @@ static void
 apply_received(QdbBatch *batch)
 {
 	XLogRecPtr	position = qdb_origin_lsn;
-	bool		can_hold = qdb_extension_is_updated();
 	ErrorData  *error;
 
 	qdb_origin_lsn = InvalidXLogRecPtr;
 	PushActiveSnapshot(GetTransactionSnapshot());
-	if (can_hold && may_have_holds)
+	if (may_have_holds)
 		read_holds(batch);
 	while ((error = qdb_apply_batch(batch)) != NULL)
-	{
-		if (!can_hold)
-			ReThrowError(error);
 		begin_hold(batch, error);
-	}
 	if (batch->held != NIL)
 	{
 		store_held(batch);
@@ -222,8 +217,7 @@ qdb_sql_receive_change(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("function \"%s\" must be fired BEFORE INSERT on quantadb_mm.changes", "receive_change")));
 
-	/* Version 0.3.0 of the extension sends its messages with INSERT. */
-	if (qdb_applying_change || !IsLogicalWorker())
+	if (!IsLogicalWorker())
 		return PointerGetDatum(event->tg_trigtuple);
 	if (IsSubTransaction())
 		ereport(ERROR,

@@ -36,7 +36,6 @@ static QdbStatement pass_call = {
 	"SELECT WHERE quantadb_mm.pass_value($1, $2, $3, $4)", 4, (const Oid[]) {OIDOID, OIDOID, INT8OID, BOOLOID}
 };
 
-/* Earlier versions of the extension lack it. */
 static Oid
 find_replacement(Oid schema, int nargs)
 {

@@ -18,6 +18,7 @@
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
+#include "commands/extension.h"
 #include "storage/lmgr.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -32,6 +33,7 @@
 #include "multimaster/peers.h"
 #include "server/executor.h"
 
+#define EXTENSION	"quantadb_multimaster"
 #define NO_CLUSTER	"none"
 #define KEYLESS		"home key {}"
 
@@ -44,17 +46,11 @@ enum
 	DEF_WRITER, DEF_FIRST_WRITER, DEF_AWAITED_PEER, DEF_LOCAL_REFERENCES, DEF_DELETE_WINS
 };
 
-#define DEFINITION_QUERY(more) \
-	"SELECT t.id, t.name, t.sharing, l.region, t.region_column, pg_catalog.jsonb_object(t.counters, t.counters), t.added, t.dropped, " \
-	more " FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1"
-
 static QdbStatement definition_query = {
-	DEFINITION_QUERY("quantadb_mm.writer(t), coalesce(t.first_writer, t.writer, l.region), "
-					 "quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t), t.delete_wins"),
-	1, (const Oid[]) {OIDOID}
-};
-static QdbStatement old_definition_query = {
-	DEFINITION_QUERY("l.region, l.region, NULL::pg_catalog.text, '{}'::pg_catalog.oid[], false"),
+	"SELECT t.id, t.name, t.sharing, l.region, t.region_column, pg_catalog.jsonb_object(t.counters, t.counters), "
+	"t.added, t.dropped, quantadb_mm.writer(t), coalesce(t.first_writer, t.writer, l.region), "
+	"quantadb_mm.awaited_peer(t), quantadb_mm.local_references(t), t.delete_wins "
+	"FROM quantadb_mm.tables t, quantadb_mm.local l WHERE t.relation::pg_catalog.oid OPERATOR(pg_catalog.=) $1",
 	1, (const Oid[]) {OIDOID}
 };
 
@@ -85,13 +81,39 @@ qdb_internal_relation(const char *name)
 	return relid;
 }
 
-/* The library also serves version 0.3.0 of the extension, until ALTER EXTENSION UPDATE. */
-bool
-qdb_extension_is_updated(void)
+/* Version 0.5.0 has added this function.  pg_extension names a version already before its script has run. */
+static bool
+has_supported_version(void)
 {
+	static const Oid types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};
 	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
 
-	return OidIsValid(schema) && OidIsValid(get_relname_relid("holds", schema));
+	return OidIsValid(schema) &&
+		SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum("prepare_command"),
+							  PointerGetDatum(buildoidvector(types, lengthof(types))), ObjectIdGetDatum(schema));
+}
+
+/* In a database without the extension, any role with CREATE could make a schema and functions with our names. */
+bool
+qdb_has_multimaster(void)
+{
+	return has_supported_version() && OidIsValid(get_extension_oid(EXTENSION, true));
+}
+
+/*
+ * Until an older extension is updated, its shared tables are not written, and no message is sent or applied.  The
+ * peers' changes wait in their slots.  Only the scripts of the update are exempt.
+ */
+void
+qdb_require_supported_version(void)
+{
+	if (!has_supported_version() &&
+		!(creating_extension && CurrentExtensionObject == get_extension_oid(EXTENSION, true)))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("extension \"%s\" is older than version 0.5.0 in this database", EXTENSION),
+				 errdetail("Shared tables are read-only, and the changes of peers are not applied."),
+				 errhint("Run ALTER EXTENSION %s UPDATE.", EXTENSION)));
 }
 
 /*
@@ -352,19 +374,19 @@ qdb_shared_table(Oid relid)
 		return table;
 	definitions_table = qdb_internal_relation("tables");
 	LockRelationOid(definitions_table, AccessShareLock);	/* waits for an update of the extension */
+	qdb_require_supported_version();
 
 	/* An invalidation that arrives meanwhile may be newer than what the query has seen. */
 	do
 	{
 		clear_entry(table);
 		before = invalidations;
-		if (qdb_run_internal(qdb_extension_is_updated() ? &definition_query : &old_definition_query, &argument, NULL) == 0)
+		if (qdb_run_internal(&definition_query, &argument, NULL) == 0)
 			return NULL;
 		rel = table_open(relid, NoLock);
 		read_definition(table, rel);
 		table_close(rel, NoLock);
-		if (qdb_extension_is_updated())
-			read_rules(table);
+		read_rules(table);
 	} while (invalidations != before);
 	table->valid = true;
 	return table;

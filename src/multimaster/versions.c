@@ -37,7 +37,7 @@
 
 #define MAX_PLAIN_KEY_BYTES		2000
 
-/* The columns of quantadb_mm.versions.  Version 0.3.0 of the extension lacks the last one. */
+/* The columns of quantadb_mm.versions. */
 enum
 {
 	VERSION_TABLE, VERSION_KEY, VERSION_LIVE, VERSION_CLOCK, VERSION_ENCODED, VERSION_LONG_KEY, NVERSION_COLUMNS
@@ -45,9 +45,6 @@ enum
 
 static const Oid version_types[] = {INT4OID, TEXTOID, BOOLOID, INT8OID, BYTEAOID, TEXTOID, BYTEAOID};
 static QdbStatement insert_version = {
-	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING", NVERSION_COLUMNS, version_types
-};
-static QdbStatement insert_long_version = {
 	"INSERT INTO quantadb_mm.versions VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT DO NOTHING", NVERSION_COLUMNS, version_types
 };
 static QdbStatement replace_version = {
@@ -151,16 +148,16 @@ static Oid
 primary_key(Relation rel)
 {
 	list_free(RelationGetIndexList(rel));	/* sets rd_pkindex */
-	if (RelationGetDescr(rel)->natts < VERSION_LONG_KEY || RelationGetDescr(rel)->natts > NVERSION_COLUMNS || !OidIsValid(rel->rd_pkindex))
+	if (RelationGetDescr(rel)->natts != NVERSION_COLUMNS || !OidIsValid(rel->rd_pkindex))
 		elog(ERROR, "table quantadb_mm.versions has an unexpected definition");
 	return rel->rd_pkindex;
 }
 
 /* What a new version of this key is stored under; the same as quantadb_mm.index_key(). */
 static text *
-index_key(Relation rel, text *key)
+index_key(text *key)
 {
-	if (VARSIZE_ANY_EXHDR(key) <= MAX_PLAIN_KEY_BYTES || RelationGetDescr(rel)->natts < NVERSION_COLUMNS)
+	if (VARSIZE_ANY_EXHDR(key) <= MAX_PLAIN_KEY_BYTES)
 		return key;
 	return DatumGetTextP(DirectFunctionCall2(binary_encode, DirectFunctionCall1(sha256_bytea, PointerGetDatum(key)),
 											 CStringGetTextDatum("hex")));
@@ -189,7 +186,7 @@ static HeapTuple
 fetch_tuple(const QdbSharedTable *table, text *key, Snapshot snapshot, Datum *values)
 {
 	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
-	text	   *digest = index_key(rel, key);
+	text	   *digest = index_key(key);
 	bool		nulls[NVERSION_COLUMNS];
 	HeapTuple	tuple;
 
@@ -282,7 +279,7 @@ bool
 qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored, const QdbRowVersion *version, bool row_locked)
 {
 	Relation	rel = table_open(table->versions_table, RowExclusiveLock);
-	text	   *key = stored->tuple != NULL ? stored->index_key : index_key(rel, stored->key);
+	text	   *key = stored->tuple != NULL ? stored->index_key : index_key(stored->key);
 	bool		is_long = VARSIZE_ANY_EXHDR(key) != VARSIZE_ANY_EXHDR(stored->key);
 	Datum		values[NVERSION_COLUMNS + 1] = {
 		[VERSION_TABLE] = Int32GetDatum(table->id),
@@ -297,8 +294,7 @@ qdb_store_version(const QdbSharedTable *table, const QdbStoredVersion *stored, c
 	bool		done = true;
 
 	if (stored->tuple == NULL)
-		done = insert_directly(rel, values, nulls) ||
-			qdb_run_internal(is_long ? &insert_long_version : &insert_version, values, nulls) == 1;
+		done = insert_directly(rel, values, nulls) || qdb_run_internal(&insert_version, values, nulls) == 1;
 	else if (!row_locked || !stored->live)
 		done = qdb_run_internal(&replace_version, values, nulls) == 1;
 	else						/* the common case has no competitor */

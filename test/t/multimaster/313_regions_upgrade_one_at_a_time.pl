@@ -1,6 +1,5 @@
 # Tables that were shared under an earlier version keep their rows, versions, counters and sequences, and regions of
-# both versions replicate with each other while clients write.  The old regions run release 0.3.0, or QUANTADB_FROM, if
-# the runner has built it for this version of PostgreSQL, and otherwise this library with that version of the extension.
+# both versions replicate with each other while clients write.  The old regions run release 0.5.0.
 use strict;
 use warnings;
 use QuantaCluster;
@@ -9,10 +8,8 @@ use QuantaPeerWriters;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $release = $ENV{QUANTADB_FROM} || '0.3.0';
-my $first_release = $release eq '0.3.0';
-my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . "/$release");
-note('the old regions run ', $old // 'this library');
+my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . '/0.5.0');
+plan(skip_all => 'release 0.5.0 needs the history of this checkout') if !$old;
 my $p = QuantaPeers->new(members => { eu => 2 }, postgres => $old, unprivileged => 1,
 	conf => "quantadb.compare_interval = 3s\n");
 my $state = "SELECT (SELECT string_agg(k || v, ' ' ORDER BY k) FROM t), n FROM pages";
@@ -37,14 +34,7 @@ sub write_apart
 sub replace_library
 {
 	my ($region) = @_;
-	return if !$old;
-	$p->upgrade_member($region, 1);
-	for my $i ($p->cluster($region)->all_but(1))
-	{
-		$p->refused($region, 'ALTER EXTENSION quantadb_multimaster UPDATE', qr/a member runs an older version/,
-			"$region is not updated while n$i runs $release") if $first_release;
-		$p->upgrade_member($region, $i);
-	}
+	$p->upgrade_member($region, $_) for $p->cluster($region)->all;
 	return;
 }
 
@@ -56,7 +46,7 @@ sub update_extension
 	return is($p->sql($region, $versions), $before || 'some versions', "$region keeps its versions");
 }
 
-$p->sql_all("CREATE EXTENSION quantadb_multimaster VERSION '$release'", timeout => 300);
+$p->sql_all('CREATE EXTENSION quantadb_multimaster', timeout => 300);
 $p->add_peers;
 $p->sql_all(QuantaPeerWriters::tables('public') . <<'SQL', timeout => 300);
 CREATE TABLE t (k int PRIMARY KEY, v text);
@@ -103,10 +93,6 @@ for my $region ($p->regions)
 }
 
 $p->sql_all('CREATE SCHEMA later; CREATE TABLE later.t (k serial PRIMARY KEY)');
-my @later_features = ("quantadb_share('later.t', 'home', home => 'eu')", "quantadb_share_schema('later', home => 'eu')",
-	"quantadb_share('later.t', 'latest', delete_wins => true)");
-$p->refused('eu', "SELECT $_", qr/0A000: .*0[.]3[.]0.*ALTER EXTENSION/s, "the old region prevents $_")
-  for $first_release ? @later_features : ();
 
 # Another place stands for a restore.
 $p->sql('eu', "UPDATE quantadb_mm.peers SET place = 'earlier'; SELECT quantadb_mm.reload()");
@@ -127,9 +113,8 @@ update_extension('us');
 write_apart('g', '4a', 'both regions have the new version');
 $writers->finish;
 
-my %range = ('0.3.0' => 'max(id) < 32767', '0.4.0' => 'min(id) > 2147483647', '0.5.0' => 'max(id) <= 2147483647');
-my $distinct = $first_release ? '' : 'AND count(DISTINCT id) = count(*)';
-$p->all_are("SELECT $range{$release} $distinct FROM events", 't', 'sequences stay where they were');
+$p->all_are('SELECT max(id) <= 2147483647 AND count(DISTINCT id) = count(*) FROM events', 't',
+	'sequences stay where they were');
 $p->sql_all("SELECT quantadb_share('later.t', 'latest')");
 $p->sql_all('INSERT INTO later.t DEFAULT VALUES');
 $p->converge;

@@ -4,13 +4,14 @@ use strict;
 use warnings;
 use DBI;
 use DBD::Pg qw(:async);
+use QuantaOldScripts;
 use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
 my $p = QuantaPeers->new(regions => [qw(eu us)]);
 my $c = $p->cluster('eu');
-$p->sql_all(q{CREATE EXTENSION quantadb_multimaster VERSION '0.4.0'});
+$p->sql_all(q{CREATE EXTENSION quantadb_multimaster VERSION '0.5.0'});
 $p->add_peers;
 $p->sql_all(<<'SQL');
 CREATE ROLE app;

@@ -1,4 +1,4 @@
-# A schema that was shared under release 0.4.0 is upgraded one region at a time, while clients write.  In each mixed
+# A schema that was shared under release 0.5.0 is upgraded one region at a time, while clients write.  In each mixed
 # state, each region becomes the home and runs a migration.  Changes that were held before a step are applied after it.
 use strict;
 use warnings;
@@ -7,8 +7,8 @@ use QuantaPeerWriters;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . '/0.4.0');
-note('the old regions run ', $old // 'this library');
+my $old = QuantaPeers::released_server(($ENV{QUANTADB_RELEASES} // '') . '/0.5.0');
+plan(skip_all => 'release 0.5.0 needs the history of this checkout') if !$old;
 my $p = QuantaPeers->new(postgres => $old, unprivileged => 1, conf => "quantadb.peer_timeout = 10min\n");
 my ($home, $round, $step, $writers) = ('eu', 0, 0);
 
@@ -40,9 +40,8 @@ sub migrate
 		INSERT INTO app.t$n (v) VALUES ('a'); ALTER TABLE app.events ADD c$n int DEFAULT $n;
 		INSERT INTO app.users (name) VALUES ('kept $n'), ('gone'); COMMIT");
 
-	# The new column is not a copy of the old one.  The library of 0.4.0 lacks this parameter.
-	as_owner($home, "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'quantadb.migration_window';
-		ALTER TABLE app.events DROP c$previous");
+	# The new column is not a copy of the old one.
+	as_owner($home, "SET quantadb.migration_window = 0; ALTER TABLE app.events DROP c$previous");
 	as_owner($home, "DROP TABLE app.t$previous");
 	$p->converge;
 	as_owner($other, "INSERT INTO app.t$n (v) VALUES ('b');
@@ -80,7 +79,7 @@ sub with_held_changes
 sub replace_library
 {
 	my ($region) = @_;
-	return with_held_changes($region, 'its restart', sub { $p->upgrade_member($region, 1) if $old });
+	return with_held_changes($region, 'its restart', sub { $p->upgrade_member($region, 1) });
 }
 
 sub update_extension
@@ -90,7 +89,7 @@ sub update_extension
 		sub { run($region, "ALTER EXTENSION $_ UPDATE") for qw(quantadb quantadb_multimaster) });
 }
 
-run($_, "CREATE EXTENSION quantadb_multimaster VERSION '0.4.0'") for $p->regions;
+run($_, 'CREATE EXTENSION quantadb_multimaster') for $p->regions;
 $p->add_peers;
 run($_, 'CREATE ROLE owner; CREATE SCHEMA app AUTHORIZATION owner;' . QuantaPeerWriters::tables('app') . <<'SQL')
 ALTER TABLE app.events OWNER TO owner;
@@ -114,19 +113,17 @@ migrate($_, 'eu has the new library') for qw(eu us);
 update_extension('eu');
 migrate($_, 'eu is updated') for qw(us eu);
 
-# ---- commands that the earlier version refuses or keeps local ----
+# ---- commands that need all regions ----
 
 my $rename = 'ALTER TABLE app.events RENAME id TO number; ALTER TABLE app.events RENAME number TO id';
-$p->refused('eu', $_, qr/0A000: .*Region "us" has an earlier version.*ALTER EXTENSION/s, "the old region prevents: $_")
-  for $rename, 'ALTER TABLE app.posts ALTER price TYPE text', 'ALTER TABLE app.posts ALTER price SET NOT NULL';
-as_owner('eu', $_) for 'ALTER TABLE app.users ALTER age DROP DEFAULT, ALTER age TYPE int USING age::int + 1',
+as_owner('eu', $_) for $rename, 'ALTER TABLE app.users ALTER age DROP DEFAULT, ALTER age TYPE int USING age::int + 1',
   'CREATE CAST (varchar AS app.mood) WITH INOUT AS IMPLICIT',
   'BEGIN; LOCK app.posts; ALTER TABLE app.posts ADD cents int; UPDATE app.posts SET cents = 100 * price;
 	ALTER TABLE app.posts DROP price; COMMIT';
 $p->converge;
 $p->all_are("SELECT (SELECT every(age = 8) FROM app.users), sum(cents),
 	(SELECT count(*) FROM pg_cast WHERE casttarget = 'app.mood'::regtype) FROM app.posts", 't|' . 200 * $round . '|1',
-	'it applies the others');
+	'the old region applies them');
 
 replace_library('us');
 migrate($_, 'us has the new library') for qw(eu us);
