@@ -348,7 +348,7 @@ read_container(json_t *status, QdbImageCheck *check)
 		check->state = QDB_CHECK_PASSED;
 	else if (EQUAL(TEXT(end, "reason"), "StartError") && strstr(message, SCRIPT) != NULL)
 		conclude(check, QDB_CHECK_FAILED,
-				 qdb_format("image \"%s\" does not have QuantaDB 0.4.0 or later", TEXT(status, "image")));
+				 qdb_format("image \"%s\" does not have QuantaDB 0.5.0 or later", TEXT(status, "image")));
 	else
 		conclude(check, QDB_CHECK_FAILED, qdb_format("a server could not start with this spec: %s",
 													 message[0] != '\0' ? message : TEXT(end, "reason")));

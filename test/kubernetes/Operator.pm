@@ -253,7 +253,9 @@ sub restart
 	my ($db) = @_;
 	my $in_old = sub { return $db->ctl('exec', $db->primary, qw(-- env), 'PGDATABASE=host=old db', qw(psql -XAtq -c), @_) };
 	$db->sql($db->primary, 'CREATE DATABASE "host=old db"');
-	$in_old->(q{CREATE EXTENSION quantadb VERSION '0.3.0'});
+
+	# The image cannot install an earlier version.
+	$in_old->(q{CREATE EXTENSION quantadb; UPDATE pg_extension SET extversion = '0.5.0' WHERE extname = 'quantadb'});
 	$db->sql('db-2', q{SELECT quantadb_promote('db-2')}) if $db->primary ne 'db-2';
 	$db->change('a witness instead of a voter', join(' ', grep { /[23]$/ } $db->names), sub {
 		$db->upgrade(voters => 2, replicas => undef, witness => { enabled => $true });

@@ -214,13 +214,13 @@ sub full_volume
 	return;
 }
 
-# run.sh has put release 0.4.0 into this directory, and has built its operator.
+# run.sh has put release 0.5.0 into this directory, and has built its operator.
 sub new_operator
 {
 	my ($db) = @_;
-	my $chart = 'build/operator-0.4.0/packaging/helm/operator';
+	my $chart = 'build/operator-0.5.0/packaging/helm/operator';
 	{
-		local @$db{qw(operator_chart operator_image)} = ($chart, 'localhost/quantadb-operator-0.4.0');
+		local @$db{qw(operator_chart operator_image)} = ($chart, 'localhost/quantadb-operator-0.5.0');
 		$db->define_resource($chart);
 		my $installed = eval { $db->install; 1 };
 		my $error = $@;

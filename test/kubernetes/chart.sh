@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 #
-# chart.sh [older]
+# chart.sh
 #	Runs the *.t files here with the helm on PATH, or with one that micromamba installs under build.
-#	With "older", runs only the cases of lookup.t that begin with the chart of an earlier release.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,7 +10,6 @@ if ! command -v helm >/dev/null; then
 	command -v micromamba >/dev/null || { echo '1..0 # SKIP needs helm, or micromamba to install it'; exit 0; }
 	micromamba create -q -y -p "$PWD/build/helm" -c conda-forge kubernetes-helm
 fi
-[ "${1:-}" != older ] || exec perl test/kubernetes/lookup.t older
 perl test/kubernetes/chart.t
 perl test/kubernetes/quoting.t
 perl test/kubernetes/lookup.t

@@ -1,5 +1,5 @@
 # What the chart renders when some of its objects have been deleted.  Needs no Kubernetes cluster.
-# Losses.pm has such cases with running pods.  With the argument "older", the clusters are those of earlier charts.
+# Losses.pm has such cases with running pods.
 use strict;
 use warnings;
 use lib 'test/kubernetes';
@@ -14,7 +14,6 @@ use Test::More;
 
 my $chart = 'packaging/helm/quantadb';
 my ($true, $false) = (JSON::PP::true, JSON::PP::false);
-my $older = "@ARGV" eq 'older';
 my $api = MockApi->new;
 my $scratch = tempdir(CLEANUP => 1);
 my %image = (image => { repository => 'r', tag => 't' });
@@ -61,8 +60,8 @@ sub delete_each
 	{
 		my $repaired = upgrade(without($objects, $key), %values);
 
-		# Clients know only the CA and not the certificate, and nothing reads the version in db-origin.
-		my @new = $key =~ /-(tls|origin)$/ && $repaired->{$key} ? $key : ();
+		# Clients know only the CA and not the certificate.
+		my @new = $key =~ /-tls$/ && $repaired->{$key} ? $key : ();
 
 		# Before the first upgrade, a Secret has no copy.
 		if (!$objects->{'Secret/db.copy'} && $key =~ /^Secret/)
@@ -84,24 +83,15 @@ sub old_chart
 	return "$scratch/$commit";
 }
 
-subtest 'a cluster of 0.4.0' => sub {
+subtest 'the objects of earlier charts' => sub {
 	my $old = create(old_chart('d5eb2c6'), %app);
-	my $upgraded = delete_each('0.4.0', 'tls followSecret', $old, %app);
+	my $upgraded = must(upgrade($old, %app));
 	my $kept = sub { my ($objects) = @_; return [ $objects->{'StatefulSet/db'}{spec}, map { $objects->{"Secret/db$_"}{data} } '', qw(-app -ca -tls) ] };
-	is_deeply($kept->($upgraded), $kept->($old), 'the upgrade keeps the pods and the Secrets');
+	is_deeply($kept->($upgraded), $kept->($old), 'an upgrade from 0.4.0 keeps the pods and the Secrets');
 	is_deeply($upgraded->{'Secret/db.copy'}{data}{'ca.ca.key'}, $old->{'Secret/db-ca'}{data}{'ca.key'}, 'and copies them');
-} if $older;
-
-subtest 'a cluster of 0.3.0' => sub {
-	my $upgraded = delete_each('0.3.0', 'none', create(old_chart('9f8592a'), %image), %image);
-	delete_each('0.3.0, upgraded', 'none', $upgraded, %image);
-	my $tried = upgrade($upgraded, %image, auth => { followSecret => $true });
-	is_deeply([ features($tried), features(upgrade($tried, %image)) ], [qw(followSecret none)], 'a value that is removed again leaves the default as it was');
-	is(features($api->render($chart, { %namespace, %{ uninstalled($upgraded) } }, { %image, tls => { enabled => $false } })), 'followSecret',
-		'without the volumes, the cluster is a new one');
-} if $older;
-
-done_testing() and exit if $older;
+	is(features(install(uninstalled($old), %app)), 'tls followSecret', 'a reinstallation has its defaults');
+	is(features(upgrade(create(old_chart('9f8592a'), %image), %image)), 'none', '0.3.0 has other ones');
+};
 
 my $installed = create($chart, %app);
 my @installation = $api->requests;
@@ -246,7 +236,7 @@ subtest 'text in the objects' => sub {
 	my $text = "x\n---\nkind: Pod\x{2028}items: []\x{85}rest: #";
 	my $changed = dclone($new);
 	$changed->{$_}{metadata}{annotations}{'quantadb/defaults'} = $text for qw(ConfigMap/db Secret/db.copy);
-	$changed->{'ConfigMap/db-origin'}{data}{chart} = $changed->{'Secret/db-tls'}{metadata}{annotations}{'quantadb/renew-after'} = $text;
+	$changed->{'Secret/db-tls'}{metadata}{annotations}{'quantadb/renew-after'} = $text;
 	$changed->{$_}{data}{password} = encode_base64("x\n---\nkind: Pod", '') for qw(Secret/db Secret/db-app);
 	my $fields = sub { my ($objects) = @_; return { map { $_ => [ sort keys %{ $objects->{$_} } ] } keys %$objects } };
 	is_deeply($fields->(must(upgrade($changed, %app))), $fields->($new), 'what the chart reads cannot add an object or a field');

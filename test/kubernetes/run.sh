@@ -34,9 +34,9 @@ else
 	$node image
 	[[ ${ONLY:-operator} != *operator* ]] || $node operator
 	if [[ " ${ONLY:-operator} " =~ \ operator(_new_operator)?\  ]]; then
-		mkdir -p build/operator-0.4.0
-		git archive d5eb2c6 packaging scripts src/operator src/core/operator | tar -x -C build/operator-0.4.0
-		$node operator quantadb-operator-0.4.0 build/operator-0.4.0
+		mkdir -p build/operator-0.5.0
+		git archive d12b2811 packaging scripts src/operator src/core/operator | tar -x -C build/operator-0.5.0
+		$node operator quantadb-operator-0.5.0 build/operator-0.5.0
 	fi
 	if [[ " ${ONLY:-operator} " =~ \ operator(_upgrade)?\  ]]; then
 		UPGRADE_TO=18 $node prepare

@@ -121,6 +121,7 @@ cmp_ok(metric($p, $rows), '>=', $before, 'and stay counted when it is dropped');
 
 # ---- what the documents promise ----
 my $docs = "$FindBin::RealBin/../../../docs";
+my $monitoring = "$docs/../packaging/monitoring";
 my @paths = QuantaCluster::slurp("$docs/openapi.yaml") =~ m{^  (/\S*):$}mg;
 cmp_ok(scalar(@paths), '>=', 20, 'paths are described');
 for my $path (@paths)
@@ -134,14 +135,15 @@ SKIP:
 {
 	skip 'promtool is not installed', 1 unless $promtool;
 	my $out = '';
-	ok(IPC::Run::run([ $promtool, 'check', 'rules', "$docs/alerts.yml" ], '>', \$out, '2>&1'), 'the alert rules are right') or diag($out);
+	ok(IPC::Run::run([ $promtool, 'check', 'rules', "$monitoring/alerts.yml" ], '>', \$out, '2>&1'),
+		'the alert rules are right') or diag($out);
 }
 my (undef, $all) = $c->http($p, '/metrics');
 my %families = map { $_ => 1 } $all =~ /^# TYPE (quantadb_\w+)/mg;
 my %used;
 for my $file ('grafana.json', 'alerts.yml')
 {
-	$used{$_} = 1 for QuantaCluster::slurp("$docs/$file") =~ /\b(quantadb_\w+)/g;
+	$used{$_} = 1 for QuantaCluster::slurp("$monitoring/$file") =~ /\b(quantadb_\w+)/g;
 }
 # The last one appears with the first failover.
 delete $used{$_} for qw(quantadb_links quantadb_nodes quantadb_peers quantadb_pause quantadb_failover_last_outage_seconds);

@@ -8,7 +8,7 @@ use Test::More;
 
 my $docs = "$FindBin::RealBin/../../../docs";
 my $runbook = QuantaCluster::slurp("$docs/runbook.md");
-my $alerts = QuantaCluster::slurp("$docs/alerts.yml");
+my $alerts = QuantaCluster::slurp("$docs/../packaging/monitoring/alerts.yml");
 my @alerts = $alerts =~ /- alert: (\w+)/g;
 is_deeply([ $runbook =~ /^## (Quantadb\w+)$/mg ], \@alerts, 'each alert has a section');
 is_deeply([ $alerts =~ m{runbook: docs/runbook\.md#(\S+)}g ], [ map { lc } @alerts ], 'and links to it');

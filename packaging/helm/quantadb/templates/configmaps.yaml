@@ -27,18 +27,6 @@ data:
   {{- with .Values.pgHba }}
   pg_hba.conf: {{ printf "%s\n" (trim .) | quote }}
   {{- end }}
-{{- /* After a rollback, chart 0.4.0 takes its defaults from this. */}}
-{{- if eq (include "quantadb.defaults" .) "tls followSecret" }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "quantadb.metadata" (list . "-origin") | nindent 2 }}
-  annotations:
-    helm.sh/resource-policy: keep
-data:
-  chart: {{ lookup "v1" "ConfigMap" .Release.Namespace (print (include "quantadb.name" .) "-origin") | dig "data" "chart" .Chart.Version | quote }}
-{{- end }}
 {{- with .Values.initdb.scripts }}
 ---
 apiVersion: v1

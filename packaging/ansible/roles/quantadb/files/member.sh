@@ -124,6 +124,9 @@ step_survey() {	# machine, name of the cluster, version, system identifiers, add
 		[ -n "$id" ] || problem="has a damaged file quantadb/identity."
 		dpkg --compare-versions "$installed" le "$3" ||
 			problem="has QuantaDB $installed, and the role does not downgrade. Correct quantadb_version."
+		if dpkg --compare-versions "$installed" lt-nl 0.5~ && dpkg --compare-versions "$3" ge 0.6~; then
+			problem="has QuantaDB $installed. Upgrade to 0.5.0 first, with quantadb_version."
+		fi
 	elif [ -n "$problem" ] && may_discard "$4"; then
 		problem=
 	elif [ -n "$problem" ] && may_discard "$(system_identifier)"; then

@@ -1,1 +1,0 @@
-../packaging/monitoring/alerts.yml
