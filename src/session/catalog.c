@@ -39,7 +39,7 @@
 
 #include "session/hooks.h"
 #include "base/router_pool.h"
-#include "base/statement/traits.h"
+#include "base/statement/commands.h"
 #include "base/status.h"
 #include "server/client.h"
 #include "server/handlers.h"

@@ -7,7 +7,7 @@
  */
 #include "postgres.h"
 
-#include "base/statement/traits.h"
+#include "base/statement/commands.h"
 #include "core/state/state.h"
 
 /* The test is not linked with PostgreSQL's replacements for these. */

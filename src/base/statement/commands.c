@@ -9,7 +9,7 @@
  */
 #include "server/statement.h"
 
-#include "base/statement/traits.h"
+#include "base/statement/commands.h"
 
 #define CONTAINED	(QDB_NO_EFFECTS | QDB_KNOWN_STATE)
 #define WRITE		(CONTAINED | QDB_NO_REPLICA_READS)

@@ -32,7 +32,7 @@
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
 
-#include "base/statement/traits.h"
+#include "base/statement/commands.h"
 #include "core/router/carry.h"
 
 /*

@@ -19,7 +19,7 @@
 #include "utils/timestamp.h"
 
 #include "base/statement/functions.h"
-#include "base/statement/traits.h"
+#include "base/statement/commands.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
