@@ -52,6 +52,10 @@ build_test() {
 	repair) build repair -DQDB_RULE_SWITCHES src/core/{bootstrap/voter_plan,election/replace}.c ;;
 	restart) build restart -DQDB_RULE_SWITCHES src/core/config/restart.c ;;
 	row_version) build row_version -DQDB_RULE_SWITCHES src/core/multimaster/row_version.c ;;
+	slot_list)
+		build slot_list -isystem "$("$pg_config" --includedir-server)" src/slots/list_codec.c \
+			-- -L"$("$pg_config" --pkglibdir)" -lpgcommon -lpgport
+		;;
 	succession) build succession -DQDB_RULE_SWITCHES src/core/region/succession.c ;;
 	raft)
 		# shellcheck disable=SC2086
@@ -71,6 +75,7 @@ run_test() {	# name, words of tests
 	ran=$((ran + 1))
 	case $1 in
 	body) leaks=0 ;;	# the server's parser frees nothing
+	slot_list) leaks=0 ;;	# the decoder leaves that to a memory context
 	raft | storage)	# write files
 		rm -rf "$out/data"
 		mkdir "$out/data"
