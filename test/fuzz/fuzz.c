@@ -315,7 +315,7 @@ __wrap_pfree(void *pointer)
 	__real_pfree(pointer);
 }
 
-static void
+void
 free_allocated(void)
 {
 	while (nallocated > 0)
@@ -415,7 +415,8 @@ static const struct
 	{"tokens", tokens}, {"join", join}, {"bodies", bodies}, {"peers", peers}, {"heartbeats", heartbeats},
 	{"reads", reads}, {"proposals", proposals}, {"handshakes", handshakes}, {"settings", settings}, {"names", names},
 	{"notes", notes}, {"bootstrap", bootstrap}, {"feeds", feeds}, {"configs", configs}, {"hot_pages", hot_pages},
-	{"page_messages", page_messages}
+	{"page_messages", page_messages}, {"successions", successions}, {"sleep_messages", sleep_messages},
+	{"errands", errands}, {"row_versions", row_versions}, {"slot_lists", slot_lists}
 };
 
 #define NTARGETS	(sizeof(targets) / sizeof(targets[0]))
@@ -504,6 +505,8 @@ write_seeds(const char *dir)
 	write_join_seeds(dir, buf, length);
 	write_body_seeds(dir);
 	write_peer_seeds(dir);
+	write_feature_seeds(dir);
+	write_slot_list_seeds(dir);
 	length = sizeof(buf);
 	REQUIRE(qdb_command_encode(&command, buf, &length));
 	seed(dir, "commands", "init", buf, length);

@@ -14,10 +14,43 @@
 
 #define REQUIRE(x)	do { if (!(x)) { fprintf(stderr, "fuzz: %s, line %d\n", #x, __LINE__); abort(); } } while (0)
 
+#define ROUND_TRIP(what, type) \
+	do { \
+		static type value; \
+		static uint8_t again[64 * 1024 + 1024]; \
+		uint32_t	n = sizeof(again); \
+		if (qdb_##what##_decode(data, (uint32_t) size, &value)) \
+		{ \
+			REQUIRE(qdb_##what##_encode(&value, again, &n)); \
+			REQUIRE(n == size && memcmp(again, data, size) == 0); \
+		} \
+	} while (0)
+
+#define SEED(target, name, what, value) \
+	do { \
+		uint32_t	n = sizeof(buf); \
+		REQUIRE(qdb_##what##_encode(value, buf, &n)); \
+		seed(dir, target, name, buf, n); \
+	} while (0)
+
 typedef void (*Target) (const uint8_t *data, size_t size);
 
 /* Writes a file of the corpus. */
 extern void seed(const char *dir, const char *target, const char *name, const void *data, size_t size);
+
+/* Frees all that palloc() has returned. */
+extern void free_allocated(void);
+
+/* features.c */
+extern void successions(const uint8_t *data, size_t size);
+extern void sleep_messages(const uint8_t *data, size_t size);
+extern void errands(const uint8_t *data, size_t size);
+extern void row_versions(const uint8_t *data, size_t size);
+extern void write_feature_seeds(const char *dir);
+
+/* slot_lists.c */
+extern void slot_lists(const uint8_t *data, size_t size);
+extern void write_slot_list_seeds(const char *dir);
 
 /* peers.c */
 extern void peers(const uint8_t *data, size_t size);

@@ -11,7 +11,6 @@
  */
 #include <string.h>
 
-#include "core/backup/errand.h"
 #include "core/bootstrap/bootstrap_message.h"
 #include "core/config/cluster_config.h"
 #include "core/router/feed.h"
@@ -20,24 +19,11 @@
 #include "core/router/route.h"
 #include "core/compare/message.h"
 #include "core/state/state.h"
-#include "core/region/succession.h"
 #include "core/repair/page_message.h"
 #include "core/warm/hot_pages.h"
 #include "core/wire/transfer.h"
 #include "fuzz.h"
 #include "wal/messages.h"
-
-#define ROUND_TRIP(what, type) \
-	do { \
-		static type value; \
-		static uint8_t again[64 * 1024 + 1024]; \
-		uint32_t	n = sizeof(again); \
-		if (qdb_##what##_decode(data, (uint32_t) size, &value)) \
-		{ \
-			REQUIRE(qdb_##what##_encode(&value, again, &n)); \
-			REQUIRE(n == size && memcmp(again, data, size) == 0); \
-		} \
-	} while (0)
 
 void
 peers(const uint8_t *data, size_t size)
@@ -45,8 +31,6 @@ peers(const uint8_t *data, size_t size)
 	ROUND_TRIP(peer_hello, QdbHello);
 	ROUND_TRIP(goodbye, QdbGoodbye);
 	ROUND_TRIP(removed, QdbRemoved);
-	ROUND_TRIP(succession_message, QdbSuccessionMessage);
-	ROUND_TRIP(errand, QdbErrand);
 }
 
 void
@@ -314,13 +298,6 @@ feeds(const uint8_t *data, size_t size)
 
 #ifdef REPLAY
 
-#define SEED(target, name, what, value) \
-	do { \
-		uint32_t	n = sizeof(buf); \
-		REQUIRE(qdb_##what##_encode(value, buf, &n)); \
-		seed(dir, target, name, buf, n); \
-	} while (0)
-
 static void
 write_mesh_seeds(const char *dir, uint8_t *command, size_t length)
 {
@@ -329,7 +306,6 @@ write_mesh_seeds(const char *dir, uint8_t *command, size_t length)
 	.host = "192.0.2.2",.raft_port = 7432};
 	QdbGoodbye	goodbye = {.incarnation = 77,.boot = 3,.reason = 2};
 	QdbRemoved	removed = {.member = 2,.incarnation = 77};
-	QdbErrand	errand = {.kind = QDB_ERRAND_ENDED,.id = 5,.status = 256};
 	QdbHeartbeat beat = {.flags = QDB_BEAT_ABLE | QDB_BEAT_LEASE_REQUEST,.wal_end = 0x3000000,.state = "primary",
 		.primary_age_us = QDB_BEAT_NEVER,.promised = 4,.lease_epoch = 4,.lease_sent = 1234567,
 	.limits = {100, 8, 10, 0, 64},.ncaught_up = 2,.caught_up = {3, 4}};
@@ -342,7 +318,6 @@ write_mesh_seeds(const char *dir, uint8_t *command, size_t length)
 	SEED("peers", "hello", peer_hello, &hello);
 	SEED("peers", "goodbye", goodbye, &goodbye);
 	SEED("peers", "removed", removed, &removed);
-	SEED("peers", "errand", errand, &errand);
 	SEED("heartbeats", "primary", heartbeat, &beat);
 	SEED("heartbeats", "clone", heartbeat, &clone);
 	SEED("reads", "request", read_request, &read);

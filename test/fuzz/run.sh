@@ -10,20 +10,22 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 targets='frames commands comparisons snapshots raft streams compressed transfers plans tokens join bodies
-	peers heartbeats reads proposals handshakes settings names notes bootstrap feeds configs hot_pages page_messages'
+	peers heartbeats reads proposals handshakes settings names notes bootstrap feeds configs hot_pages page_messages
+	successions sleep_messages errands row_versions slot_lists'
 [ -f build/deps.mk ] && RAFT_CFLAGS=${RAFT_CFLAGS:-$(sed -n 's/^RAFT_CFLAGS = //p' build/deps.mk)}
 [ -f build/deps.mk ] && RAFT_LIBS=${RAFT_LIBS:-$(sed -n 's/^RAFT_LIBS = //p' build/deps.mk)}
 pg_config=$(scripts/pg_config.sh)
 clang=$(compgen -c clang- | grep -xE "clang-[0-9]+" | sort -V | tail -n 1)
-sources="test/fuzz/fuzz.c test/fuzz/peers.c src/raft/wire.c src/wal/messages.c src/wal/compress.c build/fuzz/body.o"
-flags="-std=gnu2x -g -O1 -Isrc -Itest/fuzz ${RAFT_CFLAGS:-}"
+sources="test/fuzz/fuzz.c test/fuzz/peers.c src/raft/wire.c src/wal/messages.c src/wal/compress.c build/fuzz/body.o
+	test/fuzz/features.c test/fuzz/slot_lists.c src/slots/list_codec.c"
+flags="-std=gnu2x -g -O1 -Isrc -Itest/fuzz ${RAFT_CFLAGS:-} -isystem $("$pg_config" --includedir-server)"
 libraries="${RAFT_LIBS:--lraft} -llz4 -lzstd -L$("$pg_config" --pkglibdir) -lpgcommon -lpgport
 	-Wl,--wrap=palloc,--wrap=palloc0,--wrap=pstrdup,--wrap=repalloc,--wrap=pfree"
 mkdir -p build/fuzz
 
 body() {	# compiler, flags: with PostgreSQL's headers, as a program that is no server
 	# shellcheck disable=SC2086
-	"$@" $flags -DFRONTEND -DUSE_PRIVATE_ENCODING_FUNCS -I"$("$pg_config" --includedir-server)" -fsanitize=address,undefined -fno-sanitize-recover=all \
+	"$@" $flags -DFRONTEND -DUSE_PRIVATE_ENCODING_FUNCS -fsanitize=address,undefined -fno-sanitize-recover=all \
 		-c src/http/body.c -o build/fuzz/body.o
 }
 
