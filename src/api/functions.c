@@ -39,7 +39,6 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_check_loaded);
 PG_FUNCTION_INFO_V1(qdb_sql_join_token);
-PG_FUNCTION_INFO_V1(qdb_sql_promote);
 PG_FUNCTION_INFO_V1(qdb_sql_promote_node);
 PG_FUNCTION_INFO_V1(qdb_sql_set_role);
 PG_FUNCTION_INFO_V1(qdb_sql_remove);
@@ -49,7 +48,6 @@ PG_FUNCTION_INFO_V1(qdb_sql_resume);
 PG_FUNCTION_INFO_V1(qdb_sql_set);
 PG_FUNCTION_INFO_V1(qdb_sql_last_commit_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_wait_for_lsn);
-PG_FUNCTION_INFO_V1(qdb_sql_raise_level);
 PG_FUNCTION_INFO_V1(qdb_sql_raise_level_0_4);
 
 void
@@ -195,15 +193,7 @@ raise_level(uint32 minimum)
 		qdb_run_command(&command, "raise the cluster version");
 }
 
-/* quantadb_mm.raise_level() of 0.3.0: multi-master replication depends on QdbState.forced_epoch. */
-Datum
-qdb_sql_raise_level(PG_FUNCTION_ARGS)
-{
-	raise_level(3);
-	PG_RETURN_VOID();
-}
-
-/* That of 0.4.0: a primary with an earlier library would not keep the rules of the updated tables. */
+/* quantadb_mm.raise_level() of 0.4.0 and 0.5.0, which the released update scripts name. */
 Datum
 qdb_sql_raise_level_0_4(PG_FUNCTION_ARGS)
 {
@@ -318,22 +308,6 @@ promote(FunctionCallInfo fcinfo, QdbRequest *request)
 				 errdetail("%s.", request->message),
 				 errhint("Any discarded WAL is saved on the old primary when it rejoins. See the view quantadb_lost_writes on that node.")));
 	return (int64) request->answer;
-}
-
-/*
- * Behind the function of 0.1.0's script, where NULL is the default for node and cannot be told from
- * one that was passed.
- */
-Datum
-qdb_sql_promote(PG_FUNCTION_ARGS)
-{
-	QdbRequest *request = palloc0(sizeof(QdbRequest));
-
-	qdb_refuse_in_block("quantadb_promote()");
-	qdb_require_member();
-	if (!PG_ARGISNULL(0))
-		qdb_node_argument(request->args.promote.node, PG_GETARG_TEXT_PP(0));
-	PG_RETURN_INT64(promote(fcinfo, request));
 }
 
 /* The default for node is this node's name, as quantadb_status() shows it in this database. */

@@ -52,7 +52,6 @@ sub steps
 		{ name => 'docs', command => [ qw(sh -c), 'bash scripts/docs.sh && echo "ok - the site builds"' ], tools => 1 },
 		{ name => 'model', command => [qw(sh test/scripts/model.sh quick)], tools => 1 },
 		{ name => 'chart', command => [qw(bash test/kubernetes/chart.sh)], tools => 1 },
-		{ name => 'chart_older', command => [qw(bash test/kubernetes/chart.sh older)], tools => 1 },
 		{ name => 'image', command => [qw(bash test/containers/run.sh)], root => 1 },
 		{ name => 'image_upgrade', command => [qw(bash test/containers/run.sh upgrade)], root => 1 },
 		(map { { name => "version_$_", command => [ qw(bash test/scripts/test_versions.sh), $_ ], root => 1 } } 15 .. 19),

@@ -92,6 +92,7 @@ sub prepare
 	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => temporary_place()));
 	mkdir "$work/$_" or die "could not create \"$work/$_\": $!\n" for qw(log data templates src);
 	my $pg_config = output_of('test/runner/stage.sh', "$work/install");
+	run_or_die('test/scripts/old_scripts.sh', $pg_config);
 	%server_env = (
 		LC_ALL => 'C',
 		PG_BINDIR => output_of($pg_config, '--bindir'),

@@ -49,4 +49,5 @@ cp -pu build/deps.mk "$tree/build/"
 # The server's own flags name conda's compiler.
 env -u MAKEFLAGS -u MFLAGS "${MAKE:-make}" -s -j"$(nproc)" -C "$tree" PG_CONFIG="$prefix/bin/pg_config" CC="${CC:-cc}" \
 	COPT="$options -U_FORTIFY_SOURCE" WERROR= install ${ALSO_BUILD:+"$ALSO_BUILD"} >&2
+[ -n "$commit" ] || test/scripts/old_scripts.sh "$prefix/bin/pg_config"
 echo "$prefix/bin"

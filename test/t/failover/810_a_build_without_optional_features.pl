@@ -4,6 +4,7 @@ use strict;
 use warnings;
 use QuantaNet;
 use QuantaCluster;
+use QuantaOldScripts;
 use QuantaReduced qw(use_build restart_with lacks);
 use Test::More;
 

@@ -133,12 +133,4 @@ $c->wait_for(sub { $in .= "SELECT 1;\n"; $listener->pump_nb; $heard =~ /"event":
 	30, 'and hears the event');
 unlike($heard, qr/rgen|reason/, 'but not its reason, which needs pg_monitor');
 $listener->kill_kill(grace => 1);
-
-# ---- an extension that has not been updated keeps the functions of 0.1.0 ----
-$c->sql(1, 'CREATE DATABASE old');
-my $old = $c->conninfo(1) =~ s/dbname=postgres/dbname=old/r;
-($code, my $out, $said) = QuantaCluster::psql($old, "CREATE EXTENSION quantadb VERSION '0.1.0'; SELECT quantadb_promote(force => false) > 0, quantadb_set('x', NULL) IS NULL");
-is("$code $out", '0 t|t', 'with its script all works as there') or diag($said);
-($code, $out, $said) = QuantaCluster::psql($old, 'ALTER EXTENSION quantadb UPDATE; SELECT quantadb_promote(force => false) > 0; SELECT quantadb_promote(NULL)');
-ok($out eq 't' && $said =~ /22004/, 'and is updated') or diag($out, $said);
 done_testing();

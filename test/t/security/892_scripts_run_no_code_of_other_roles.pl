@@ -6,6 +6,7 @@ use FindBin;
 use IPC::Run;
 use QuantaCluster;
 use QuantaPlanted qw(run_as plant planted_calls);
+use QuantaOldScripts;
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 1);

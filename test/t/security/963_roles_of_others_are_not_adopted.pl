@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaOldScripts;
 use Test::More;
 
 my $c = QuantaCluster->new(n => 1);

@@ -4,6 +4,7 @@ use strict;
 use warnings;
 use QuantaCatalog qw(facts differences);
 use QuantaCluster;
+use QuantaOldScripts;
 use Test::More;
 
 my $c = QuantaCluster->new(n => 1);
