@@ -141,13 +141,7 @@ qdb_boot_as_copy(void)
 static QdbWalPath *
 path_to(TimeLineID tip)
 {
-	QdbWalPath *path = qdb_local_wal_path(tip);
-
-	if (path == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("could not read the history of timeline %u", tip)));
-	return path;
+	return qdb_wal_path(XLOGDIR, qdb_require_history(tip));
 }
 
 /*
@@ -235,11 +229,11 @@ qdb_end_of_copy(TimeLineID *timeline, XLogRecPtr *end)
 		QdbWalPath *path;
 		XLogRecPtr	last = find_end(&path);
 		XLogRecPtr	counted = last;
-		int			i = path->nparts - 1;
+		int			i = path->history.nparts - 1;
 
-		for (; i > 0 && lacks_epoch_record(path, &path->parts[i], counted); i--)
-			counted = Min(counted, path->parts[i].begin);
-		last_timeline = path->parts[i].timeline;
+		for (; i > 0 && lacks_epoch_record(path, &path->history.parts[i], counted); i--)
+			counted = Min(counted, path->history.parts[i].begin);
+		last_timeline = path->history.parts[i].timeline;
 		last_end = counted;
 		scanned = last;
 	}
@@ -262,7 +256,7 @@ await_replay(void)
 {
 	QdbWalPath *path;
 	XLogRecPtr	end = find_end(&path);
-	const QdbTimelinePart *tip = &path->parts[path->nparts - 1];
+	const QdbTimelinePart *tip = qdb_history_tip(&path->history);
 	char		why[QDB_REASON_SIZE];
 
 	if (recoveryTarget != RECOVERY_TARGET_UNSET || recoveryTargetTimeLineGoal != RECOVERY_TARGET_TIMELINE_LATEST ||

@@ -68,8 +68,8 @@ static void
 end_scan(QdbRecordScan *scan)
 {
 	qdb_end_record_scan(scan);
-	if (scan->read_error != 0)
-		read_failure = scan->read_error;
+	if (scan->path.read_error != 0)
+		read_failure = scan->path.read_error;
 }
 
 /* Does the record at prev end at start? */
@@ -180,15 +180,17 @@ static bool
 leave_if_ungranted(const QdbGrant *grant, QdbEndOfWal *end)
 {
 	QdbHistory	history;
+	const QdbTimelinePart *parent;
 	bool		has_parent;
 
 	if (!qdb_history_read(end->timeline, &history))
 		return false;
-	has_parent = history.nlines > 0 && history.lines[history.nlines - 1].timeline < end->timeline;
+	parent = qdb_history_parent(&history);
+	has_parent = parent != NULL && parent->timeline < end->timeline;
 	if (has_parent && (grant == NULL || qdb_history_contradicts(&history, grant)))
 	{
-		end->end = Min(end->end, history.lines[history.nlines - 1].end);
-		end->timeline = history.lines[history.nlines - 1].timeline;
+		end->end = Min(end->end, parent->end);
+		end->timeline = parent->timeline;
 	}
 	qdb_history_free(&history);
 	return has_parent || grant != NULL;

@@ -37,6 +37,7 @@ typedef struct Check
 	TimeLineID	own;			/* the newest one that the data has reached */
 	const QdbGrant *proven;		/* the newest grant that local WAL is known to follow, or NULL */
 	char	   *why;
+	int			read_error;		/* errno of a failed search for evidence in WAL, or 0 */
 } Check;
 
 static bool restart_due = false;	/* recovery may have read a damaged file */
@@ -86,9 +87,11 @@ begins_timeline(XLogReaderState *reader, const QdbGrant *grant)
 
 /* Searches the records of the grant's timeline that begin at "from", or up to "distance" bytes later. */
 static bool
-has_record(const QdbGrant *grant, XLogRecPtr from, int distance, bool (*matches) (XLogReaderState *, const QdbGrant *))
+has_record(Check *check, const QdbGrant *grant, XLogRecPtr from, int distance,
+		   bool (*matches) (XLogReaderState *, const QdbGrant *))
 {
-	QdbHistory	none = {0};
+	QdbTimelinePart part;
+	QdbWalPath *path;
 	XLogReaderState *reader;
 	char	   *message;
 	bool		found = false;
@@ -96,35 +99,38 @@ has_record(const QdbGrant *grant, XLogRecPtr from, int distance, bool (*matches)
 	from = qdb_record_start(from);
 	if (!XRecOffIsValid(from) || from != MAXALIGN64(from))
 		return false;
-	reader = qdb_wal_reader(qdb_wal_path(XLOGDIR, &none, grant->timeline));
+	path = qdb_wal_path(XLOGDIR, qdb_sole_timeline(grant->timeline, &part));
+	reader = qdb_wal_reader(path);
 	XLogBeginRead(reader, from);
 	while (!found && reader->EndRecPtr <= from + distance && XLogReadRecord(reader, &message) != NULL)
 		found = matches(reader, grant);
 	qdb_wal_reader_free(reader);
+	if (path->read_error != 0)
+		check->read_error = path->read_error;
 	return found;
 }
 
 static bool
-was_promoted_elsewhere(const QdbGrant *grant)
+was_promoted_elsewhere(Check *check, const QdbGrant *grant)
 {
 	QdbHistory	history;
 	XLogRecPtr	fork = grant->fork;
 
-	if (qdb_history_read(grant->timeline, &history) && history.nlines > 0)
-		fork = history.lines[history.nlines - 1].end;
+	if (qdb_history_read(grant->timeline, &history) && qdb_history_parent(&history) != NULL)
+		fork = qdb_history_parent(&history)->end;
 	qdb_history_free(&history);
-	return fork != grant->fork && has_record(grant, fork, 0, begins_timeline);
+	return fork != grant->fork && has_record(check, grant, fork, 0, begins_timeline);
 }
 
 /* A node streams only after its WAL has been compared with the grants (I3). */
 static bool
-follows_grant(const Check *check, const QdbGrant *grant)
+follows_grant(Check *check, const QdbGrant *grant)
 {
 	if (grant->timeline == check->own &&
 		((grant->opened && grant->holder == qdb_shared->identity.member) ||
 		 (RecoveryInProgress() && qdb_shared->receiver.epoch != 0)))
 		return true;
-	return has_record(grant, grant->fork, wal_segment_size, qdb_begins_epoch);
+	return has_record(check, grant, grant->fork, wal_segment_size, qdb_begins_epoch);
 }
 
 /* ---- repair ---- */
@@ -195,6 +201,7 @@ check_timeline(Check *check, TimeLineID timeline)
 	const char *text = read_history(check->state, timeline, &verdict);
 	bool		missing = text == NULL && errno == ENOENT;
 	bool		same_fork;
+	bool		unexplained;
 	XLogRecPtr	limit;
 
 	if (text == NULL && !missing && errno != EIO)
@@ -202,6 +209,7 @@ check_timeline(Check *check, TimeLineID timeline)
 		snprintf(check->why, QDB_REASON_SIZE, "could not read the history file of timeline %u: %m", timeline);
 		return false;
 	}
+	check->read_error = 0;
 	same_fork = verdict == QDB_HISTORY_GOOD || verdict == QDB_HISTORY_ALTERED || verdict == QDB_HISTORY_OTHER_ANCESTRY;
 	if (qdb_grant_has_parent(grant))
 	{
@@ -209,7 +217,15 @@ check_timeline(Check *check, TimeLineID timeline)
 			check->proven = grant;
 		if (same_fork || qdb_history_limit(check->state, check->proven, timeline, &limit))
 			return repair_granted(check, timeline, text, verdict);
-		if (timeline == check->own && !was_promoted_elsewhere(grant))
+		unexplained = timeline == check->own && !was_promoted_elsewhere(check, grant);
+
+		/* A failed read does not show that the evidence is absent.  If it has been lost, only a clone helps. */
+		if (check->read_error != 0 && !(unexplained && check->read_error == EIO))
+		{
+			snprintf(check->why, QDB_REASON_SIZE, "could not read WAL: %s", strerror(check->read_error));
+			return false;
+		}
+		if (unexplained)
 		{
 			snprintf(check->why, QDB_REASON_SIZE,
 					 "the history file of timeline %u is damaged, or the node was promoted by hand", timeline);

@@ -19,7 +19,7 @@ typedef struct QdbLostWal
 	TimeLineID	timeline;		/* of its end */
 	XLogRecPtr	start;
 	XLogRecPtr	end;
-	const QdbWalPath *path;
+	QdbWalPath *path;
 	QdbLost    *lost;
 	bool		summary_only;	/* there is no disk space for the WAL */
 	const char *remark;			/* precedes the list of relations, or NULL */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * own_wal.h
- *		Read WAL files along a history, as startup does.
+ *		Find records and ends in this node's WAL.
  *
  * Process: resync worker, coordinator, postmaster.  Raises errors.
  *
@@ -12,42 +12,19 @@
 
 #include "postgres.h"
 
-#include "access/xlogreader.h"
+#include "base/wal/wal_path.h"
 #include "catalog/pg_control.h"
 #include "core/wal/rewind.h"
 #include "failover/wal_files.h"
 
-typedef struct QdbWalPath
-{
-	const char *folder;			/* where the segments lie */
-	uint64		system_identifier;	/* that their pages name; this server's */
-	int			nparts;
-	QdbTimelinePart *parts;		/* oldest first */
-	int			fd;				/* -1: none open */
-	TimeLineID	open_timeline;
-	XLogSegNo	open_segno;
-	int			read_error;		/* errno of an open or read that failed, or 0 */
-	const char *fallback;		/* directory for segments that are not in folder, or NULL */
-	XLogRecPtr	limit;			/* no page from here on is read; 0: none */
-	bool		met_limit;		/* the reader has asked for such a page */
-} QdbWalPath;
-
-/* From history lines, which leave out the tip. */
-extern QdbWalPath *qdb_wal_path(const char *folder, const QdbHistory *history, TimeLineID tip);
+/* A transient path, in the current memory context. */
+extern QdbWalPath *qdb_wal_path(const char *folder, QdbHistory history);
 
 /* From the history file in pg_wal.  Returns NULL, after a log message, if that cannot be read. */
 extern QdbWalPath *qdb_local_wal_path(TimeLineID tip);
-extern XLogReaderState *qdb_wal_reader(QdbWalPath *path);
-extern void qdb_wal_reader_free(XLogReaderState *reader);
 
 /* Is it the record that makes the bytes from here on count for the grant? */
 extern bool qdb_begins_epoch(XLogReaderState *reader, const QdbGrant *grant);
-
-/* A reader also stops if a read fails.  Call this, or check read_error, before taking a stop for the end of WAL. */
-extern void qdb_raise_read_error(const QdbWalPath *path);
-
-/* Where the first record at or after this position begins. */
-extern XLogRecPtr qdb_record_start(XLogRecPtr position);
 
 /*
  * The end of the last whole record of a path, read from the start of a record on, and

@@ -51,8 +51,8 @@ contradicts(TimeLineID timeline, const QdbGrant *grant)
 
 	if (!qdb_history_read(timeline, &history))
 		return true;
-	result = !history.placeholder && (history.nlines == 0 ||
-									  history.lines[history.nlines - 1].end > grant->fork);
+	result = !history.placeholder &&
+		(qdb_history_parent(&history) == NULL || qdb_history_parent(&history)->end > grant->fork);
 	qdb_history_free(&history);
 	return result;
 }

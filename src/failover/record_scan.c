@@ -9,9 +9,6 @@
  */
 #include "postgres.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
@@ -25,52 +22,14 @@
 /* Both formats of the epoch record are shorter. */
 #define MAX_EPOCH_RECORD_BYTES	256
 
-/* A timeline's files begin with the segment of its fork, so an older one is looked for in its ancestors. */
-static bool
-open_segment(QdbRecordScan *scan, XLogSegNo segno)
-{
-	TimeLineID	timeline = scan->check.timeline;
-
-	if (scan->fd >= 0 && scan->open_segno == segno)
-		return true;
-	qdb_end_record_scan(scan);
-	for (;;)
-	{
-		char		path[MAXPGPATH];
-		const QdbGrant *grant;
-
-		XLogFilePath(path, timeline, segno, wal_segment_size);
-		scan->fd = open(path, O_RDONLY | PG_BINARY | O_CLOEXEC);
-		if (scan->fd >= 0)
-			break;
-		if (errno != ENOENT)
-			scan->read_error = errno;
-		grant = qdb_grant_of_timeline(scan->state, timeline);
-		if (!qdb_grant_has_parent(grant) || segno >= grant->fork / wal_segment_size)
-			return false;
-		timeline = grant->parent_timeline;
-	}
-	scan->open_timeline = timeline;
-	scan->open_segno = segno;
-	return true;
-}
-
 static bool
 load_page(QdbRecordScan *scan, XLogRecPtr page)
 {
-	ssize_t		length;
+	bool		loaded = (page != InvalidXLogRecPtr && page == scan->loaded) ||
+		qdb_read_wal_page(&scan->path, page, scan->page.data) == QDB_WAL_BYTES;
 
-	if (page != InvalidXLogRecPtr && page == scan->loaded)
-		return true;
-	scan->loaded = InvalidXLogRecPtr;
-	if (!open_segment(scan, page / wal_segment_size))
-		return false;
-	length = pg_pread(scan->fd, scan->page.data, XLOG_BLCKSZ, page % wal_segment_size);
-	if (length < 0)
-		scan->read_error = errno;
-	if (length == XLOG_BLCKSZ)
-		scan->loaded = page;
-	return length == XLOG_BLCKSZ;
+	scan->loaded = loaded ? page : InvalidXLogRecPtr;
+	return loaded;
 }
 
 static XLogRecPtr
@@ -93,9 +52,10 @@ open_scan(QdbRecordScan *scan, const QdbState *state, TimeLineID timeline)
 
 	scan->check.timeline = timeline;
 	scan->check.timeline_begin = PG_UINT64_MAX;
-	scan->read_error = 0;
-	scan->state = state;
-	scan->fd = -1;
+
+	/* The parent's file can have diverged records where the timeline begins, and they must not count for it. */
+	scan->path = qdb_path_along(qdb_granted_history(state, timeline, scan->parts));
+	scan->path.tip_only = true;
 	scan->loaded = InvalidXLogRecPtr;
 	if (!has_valid_header(scan, qdb_segment_start(start)) || !has_valid_header(scan, page_of(start)))
 		scan->check.error = "invalid page header";
@@ -141,18 +101,6 @@ qdb_next_record(QdbRecordScan *scan)
 	return false;
 }
 
-static int
-read_page(XLogReaderState *reader, XLogRecPtr page, int wanted, XLogRecPtr target, char *buffer)
-{
-	QdbRecordScan *scan = reader->private_data;
-
-	if (!load_page(scan, page))
-		return -1;
-	memcpy(buffer, scan->page.data, XLOG_BLCKSZ);
-	reader->seg.ws_tli = scan->open_timeline;
-	return XLOG_BLCKSZ;
-}
-
 bool
 qdb_scan_begins_epoch(QdbRecordScan *scan, const QdbGrant *grant)
 {
@@ -164,19 +112,15 @@ qdb_scan_begins_epoch(QdbRecordScan *scan, const QdbGrant *grant)
 	if ((record->manager != QDB_RMGR_ID && record->manager != RM_LOGICALMSG_ID) ||
 		record->length > MAX_EPOCH_RECORD_BYTES)
 		return false;
-	reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = read_page), scan);
-	if (reader == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+	reader = qdb_wal_reader(&scan->path);
 	XLogBeginRead(reader, scan->check.last);
 	begins = XLogReadRecord(reader, &message) != NULL && qdb_begins_epoch(reader, grant);
-	XLogReaderFree(reader);
+	XLogReaderFree(reader);		/* the file stays open for the scan */
 	return begins;
 }
 
 void
 qdb_end_record_scan(QdbRecordScan *scan)
 {
-	if (scan->fd >= 0)
-		close(scan->fd);
-	scan->fd = -1;
+	qdb_close_wal_file(&scan->path);
 }

@@ -13,19 +13,17 @@
 
 #include "access/xlogdefs.h"
 
+#include "base/wal/wal_path.h"
 #include "core/state/state.h"
 #include "core/wal/check.h"
 
 typedef struct QdbRecordScan
 {
 	QdbWalCheck check;			/* "last", "end" and "record" describe the current record */
-	int			read_error;		/* errno of an open or read that failed, or 0 */
+	QdbWalPath	path;			/* see its read_error */
 
 	/* Private. */
-	const QdbState *state;
-	int			fd;				/* -1 if no segment is open */
-	TimeLineID	open_timeline;
-	XLogSegNo	open_segno;
+	QdbTimelinePart parts[QDB_MAX_GRANTS + 1];
 	XLogRecPtr	loaded;			/* address of "page", or 0 */
 	PGAlignedXLogBlock page;
 } QdbRecordScan;

@@ -60,11 +60,11 @@ record_before(QdbWalPath *path, XLogSegNo segno)
 	XLogRecPtr	before = InvalidXLogRecPtr;
 	char	   *message;
 
-	path->parts[0].end = (segno + 1) * wal_segment_size - 1;
+	path->limit = (segno + 1) * wal_segment_size;
 	if (qdb_find_next_record(reader, segno * wal_segment_size) != InvalidXLogRecPtr &&
-		XLogReadRecord(reader, &message) != NULL && reader->latestPageTLI == path->parts[0].timeline)
+		XLogReadRecord(reader, &message) != NULL && reader->latestPageTLI == path->history.parts[0].timeline)
 		before = XLogRecGetPrev(reader);
-	path->parts[0].end = PG_UINT64_MAX;
+	path->limit = InvalidXLogRecPtr;
 	qdb_wal_reader_free(reader);
 	return before;
 }
@@ -78,9 +78,8 @@ record_before(QdbWalPath *path, XLogSegNo segno)
 static bool
 find_end(TimeLineID timeline, XLogRecPtr from, XLogRecPtr *end)
 {
-	QdbTimelinePart part = {timeline, 0, PG_UINT64_MAX};
-	QdbWalPath	path = {.folder = XLOGDIR,.system_identifier = GetSystemIdentifier(),
-	.nparts = 1,.parts = &part,.fd = -1};
+	QdbTimelinePart part;
+	QdbWalPath	path = qdb_path_along(qdb_sole_timeline(timeline, &part));
 	XLogSegNo	segno = 0;
 
 	*end = InvalidXLogRecPtr;

@@ -136,7 +136,7 @@ qdb_resume_position(TimeLineID timeline, XLogRecPtr segment_start, QdbWalMark ve
 	if (verified.timeline >= timeline || end == segment_start)
 		return qdb_file_exists(path) ? end : segment_start;
 	if (was_prepared(timeline, end) || copy_first_segment(verified.timeline, timeline, end, ERROR) ||
-		qdb_segment_reaches(path, timeline, end))
+		qdb_segment_reaches(timeline, end))
 		return end;
 	return segment_start;
 }

@@ -166,9 +166,9 @@ zero_rest(const char *path, uint32 offset, bool *changed)
 static bool
 find_fork(const TrimContext *trim, const QdbWalPath *own, TimeLineID *timeline, XLogRecPtr *fork)
 {
-	for (int i = 0; i < own->nparts; i++)
+	for (int i = 0; i < own->history.nparts; i++)
 	{
-		const QdbTimelinePart *part = &own->parts[i];
+		const QdbTimelinePart *part = &own->history.parts[i];
 		XLogRecPtr	limit;
 
 		*timeline = part->timeline;
@@ -354,7 +354,7 @@ check_namesake(const TrimContext *trim, TimeLineID timeline, bool is_history, bo
 		return true;
 	if (!qdb_history_read(timeline, &history))
 		return false;
-	*suspect = qdb_history_contradicts(&history, grant) || (!is_history && history.nlines == 0);
+	*suspect = qdb_history_contradicts(&history, grant) || (!is_history && qdb_history_parent(&history) == NULL);
 	qdb_history_free(&history);
 	return true;
 }
@@ -512,7 +512,7 @@ find_known_wal(TrimContext *trim, const QdbEndOfWal *end, char *why)
 		snprintf(why, QDB_REASON_SIZE, "could not read the history file of timeline %u", trim->grant->timeline);
 		return false;
 	}
-	if (newest.nlines > 0)
+	if (qdb_history_parent(&newest) != NULL)
 		trim->newest_known = trim->grant->timeline;
 	else if (qdb_history_limit(state, trim->grant, end->timeline, &limit))
 		trim->newest_known = end->timeline;

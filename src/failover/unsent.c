@@ -68,7 +68,7 @@ has_damage(TimeLineID timeline, XLogRecPtr from, XLogRecPtr upto)
 		return false;
 	reader = qdb_wal_reader(path);
 	if (qdb_find_next_record(reader, from - from % XLOG_BLCKSZ) == InvalidXLogRecPtr)
-		damaged = path->fd >= 0;
+		damaged = path->fd >= 0 || path->read_error != 0;
 	else
 	{
 		do

@@ -11,7 +11,6 @@
  */
 #include "postgres.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +19,7 @@
 #include "access/xlog_internal.h"
 #include "common/file_perm.h"
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "failover/wal_files.h"
 #include "storage/fd.h"
 
@@ -144,137 +144,29 @@ qdb_copy_cut(const char *from, const char *to, uint32 keep, bool sync)
 	return ok;
 }
 
-/* Adds one line of a history file; false: malformed. */
-static bool
-parse_line(const char *line, QdbHistory *history)
-{
-	TimeLineID	timeline;
-	uint32		hi;
-	uint32		lo;
-	QdbHistoryLine *lines;
-
-	while (isspace((unsigned char) *line))
-		line++;
-	if (*line == '\0' || *line == '#')
-		return true;
-	if (sscanf(line, "%u\t%X/%X", &timeline, &hi, &lo) != 3)
-		return false;
-	if (history->nlines > 0 && timeline <= history->lines[history->nlines - 1].timeline)
-		return false;
-	lines = realloc(history->lines, (history->nlines + 1) * sizeof(*lines));
-	if (lines == NULL)
-		return false;
-	lines[history->nlines].timeline = timeline;
-	lines[history->nlines].end = ((uint64) hi << 32) | lo;
-	history->lines = lines;
-	history->nlines++;
-	return true;
-}
-
-bool
-qdb_history_read(TimeLineID timeline, QdbHistory *history)
-{
-	char		path[MAXPGPATH];
-
-	TLHistoryFilePath(path, timeline);
-	return qdb_history_read_at(path, history);
-}
-
-bool
-qdb_history_read_at(const char *path, QdbHistory *history)
-{
-	char		line[MAXPGPATH];
-	FILE	   *file;
-	bool		ok = true;
-	bool		marked = false;
-
-	memset(history, 0, sizeof(*history));
-	file = fopen(path, "r");
-	if (file == NULL)
-	{
-		if (errno == ENOENT)
-			return true;
-		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not open \"%s\": %m", path)));
-		return false;
-	}
-	history->exists = true;
-	while (ok && fgets(line, sizeof(line), file) != NULL)
-	{
-		if (strcmp(line, QDB_PLACEHOLDER) == 0)
-			marked = true;
-		ok = parse_line(line, history);
-	}
-	if (ferror(file))
-		ok = false;
-	fclose(file);
-	history->placeholder = marked && history->nlines == 0;
-	if (!ok)
-	{
-		ereport(LOG, (errmsg("[failover] could not read history file \"%s\"", path)));
-		qdb_history_free(history);
-	}
-	return ok;
-}
-
-void
-qdb_history_free(QdbHistory *history)
-{
-	free(history->lines);
-	history->lines = NULL;
-	history->nlines = 0;
-}
-
-TimeLineID
-qdb_history_owner(const QdbHistory *history, TimeLineID tip, XLogRecPtr position)
-{
-	for (int i = 0; i < history->nlines; i++)
-	{
-		if (position <= history->lines[i].end)
-			return history->lines[i].timeline;
-	}
-	return tip;
-}
-
 bool
 qdb_visit_wal_files(QdbWalFileVisit visit, void *arg)
 {
-	DIR		   *directory = opendir(XLOGDIR);
-	struct dirent *entry;
+	QdbListing	dir = {XLOGDIR, QDB_LOG_FAILURE};
 	bool		ok = true;
 
-	if (directory == NULL)
+	while (ok && qdb_next_name(&dir))
 	{
-		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not open directory \"%s\": %m", XLOGDIR)));
-		return false;
-	}
-	while (ok && (errno = 0, entry = readdir(directory)) != NULL)
-	{
-		char		path[MAXPGPATH];
 		TimeLineID	timeline = 0;
 		XLogSegNo	segno = 0;
 
-		snprintf(path, sizeof(path), XLOGDIR "/%s", entry->d_name);
-		if (IsTLHistoryFileName(entry->d_name))
+		if (IsTLHistoryFileName(dir.name))
 		{
-			if (sscanf(entry->d_name, "%08X", &timeline) == 1)
-				ok = visit(path, timeline, 0, true, arg);
+			if (sscanf(dir.name, "%08X", &timeline) == 1)
+				ok = visit(dir.path, timeline, 0, true, arg);
 		}
-		else if (IsXLogFileName(entry->d_name))
+		else if (IsXLogFileName(dir.name))
 		{
-			XLogFromFileName(entry->d_name, &timeline, &segno, wal_segment_size);
-			ok = visit(path, timeline, segno, false, arg);
+			XLogFromFileName(dir.name, &timeline, &segno, wal_segment_size);
+			ok = visit(dir.path, timeline, segno, false, arg);
 		}
 	}
-	if (ok && errno != 0)
-	{
-		ereport(LOG, (errcode_for_file_access(),
-					  errmsg("[failover] could not read directory \"%s\": %m", XLOGDIR)));
-		ok = false;
-	}
-	closedir(directory);
-	return ok;
+	return qdb_end_listing(&dir) && ok;
 }
 
 /* Finds the newest real history file.  One that cannot be read may be real. */
@@ -323,9 +215,9 @@ qdb_sweep_placeholders(void)
 bool
 qdb_history_contradicts(const QdbHistory *history, const QdbGrant *grant)
 {
-	return history->nlines > 0 &&
-		(history->lines[history->nlines - 1].end != grant->fork ||
-		 qdb_history_owner(history, grant->timeline, grant->fork) != grant->parent_timeline);
+	return qdb_history_parent(history) != NULL &&
+		(qdb_history_tip(history)->begin != grant->fork ||
+		 qdb_timeline_at(history, grant->fork - 1)->timeline != grant->parent_timeline);
 }
 
 bool
@@ -339,7 +231,7 @@ qdb_history_fits(const QdbGrant *grant, char *why)
 		snprintf(why, QDB_REASON_SIZE, "could not read the history file of timeline %u", grant->timeline);
 		return false;
 	}
-	fits = history.nlines > 0 && !qdb_history_contradicts(&history, grant);
+	fits = qdb_history_parent(&history) != NULL && !qdb_history_contradicts(&history, grant);
 	if (!fits)
 		snprintf(why, QDB_REASON_SIZE, "timeline %u does not branch off at %X/%X of timeline %u",
 				 grant->timeline, LSN_FORMAT_ARGS(grant->fork), grant->parent_timeline);

@@ -17,22 +17,8 @@
 #include "access/xlogdefs.h"
 #include "base/base.h"
 #include "base/datadir/file.h"
+#include "base/wal/history_file.h"
 #include "core/state/state.h"
-
-/* A parsed history file: entries ascending, the tip itself has none. */
-typedef struct QdbHistoryLine
-{
-	TimeLineID	timeline;
-	XLogRecPtr	end;			/* switch point to the next */
-} QdbHistoryLine;
-
-typedef struct QdbHistory
-{
-	bool		exists;
-	bool		placeholder;
-	int			nlines;
-	QdbHistoryLine *lines;		/* malloc'd */
-} QdbHistory;
 
 extern bool qdb_fsync_path(const char *path, bool is_directory);
 
@@ -60,14 +46,6 @@ extern void qdb_note_wal_folder(void);
 /* Copies a segment with zeroes from this offset on; sync: durable on return. */
 extern bool qdb_copy_cut(const char *from, const char *to, uint32 keep, bool sync);
 
-/* False: unreadable or malformed, logged.  A missing file is true, !exists. */
-extern bool qdb_history_read(TimeLineID timeline, QdbHistory *history);
-extern bool qdb_history_read_at(const char *path, QdbHistory *history);
-extern void qdb_history_free(QdbHistory *history);
-
-/* Timeline that owns the byte before position in the history of tip. */
-extern TimeLineID qdb_history_owner(const QdbHistory *history, TimeLineID tip, XLogRecPtr position);
-
 /* Does the history file of the grant's timeline say what the grant says? */
 extern bool qdb_history_fits(const QdbGrant *grant, char *why);
 
@@ -90,7 +68,7 @@ extern bool qdb_sweep_placeholders(void);
 extern bool qdb_drop_torn_segments(void);
 
 /* Do valid records lead up to the switch point in this first segment of a timeline?  Throws on a read error. */
-extern bool qdb_segment_reaches(const char *path, TimeLineID timeline, XLogRecPtr fork);
+extern bool qdb_segment_reaches(TimeLineID timeline, XLogRecPtr fork);
 
 /* recovery_point.c: before each recovery, when the WAL is durable.  A read error is FATAL. */
 extern void qdb_set_recovery_point(void);

@@ -48,7 +48,7 @@ readable_end(const ControlFileData *control, TimeLineID timeline)
 	if (path == NULL)
 		return InvalidXLogRecPtr;
 	end = qdb_last_record_end(path, control->checkPointCopy.redo, PG_UINT64_MAX);
-	if (path->read_error != 0 || end <= Max(control->checkPoint, path->parts[path->nparts - 1].begin))
+	if (path->read_error != 0 || end <= Max(control->checkPoint, qdb_history_tip(&path->history)->begin))
 		return InvalidXLogRecPtr;
 	return end;
 }

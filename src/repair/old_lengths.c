@@ -14,12 +14,10 @@
 #include "repair/lengths.h"
 
 #include "access/xlog.h"
-#include "catalog/storage_xlog.h"
-#include "commands/dbcommands_xlog.h"
 #include "utils/hsearch.h"
 
+#include "failover/file_changes.h"
 #include "failover/own_wal.h"
-#include "server/replay.h"
 
 /* In multiples of max_wal_size, so that a start takes no longer than a few recoveries. */
 #define MAX_DISTANCE	4
@@ -51,42 +49,16 @@ drop_database(HTAB *table, Oid tablespace, Oid database)
 }
 
 static void
-apply_removals(HTAB *table, XLogReaderState *record)
+apply_change(const QdbFileChange *change, void *table)
 {
-	RmgrId		rmgr = XLogRecGetRmid(record);
-	uint8		info = XLogRecGetInfo(record) & ~XLR_INFO_MASK;
-	const xl_smgr_truncate *truncation = (const xl_smgr_truncate *) XLogRecGetData(record);
-	const xl_dbase_drop_rec *drop = (const xl_dbase_drop_rec *) XLogRecGetData(record);
-
-	if (rmgr == RM_XACT_ID)
-	{
-		const RelFileLocator *dropped;
-		int			count = qdb_dropped_relations(record, &dropped);
-
-		for (int i = 0; i < count; i++)
-			qdb_shorten_length(enter(table, &dropped[i]), 0);
-	}
-	else if (rmgr == RM_SMGR_ID && info == XLOG_SMGR_TRUNCATE && (truncation->flags & SMGR_TRUNCATE_HEAP) != 0)
-		qdb_shorten_length(enter(table, &truncation->rlocator), truncation->blkno);
-	else if (rmgr == RM_DBASE_ID && info == XLOG_DBASE_DROP)
-	{
-		for (int i = 0; i < drop->ntablespaces; i++)
-			drop_database(table, drop->tablespace_ids[i], drop->db_id);
-	}
-}
-
-static void
-apply_growth(HTAB *table, XLogReaderState *record)
-{
-	for (int id = 0; id <= XLogRecMaxBlockId(record); id++)
-	{
-		RelFileLocator locator;
-		ForkNumber	fork;
-		BlockNumber block;
-
-		if (XLogRecGetBlockTagExtended(record, id, &locator, &fork, &block, NULL) && fork == MAIN_FORKNUM)
-			qdb_extend_length(enter(table, &locator), block + 1);
-	}
+	if (!change->main_fork)
+		return;
+	if (change->kind == QDB_BLOCK_WRITTEN)
+		qdb_extend_length(enter(table, &change->locator), change->block + 1);
+	else if (change->kind == QDB_RELATION_TRUNCATED || change->kind == QDB_RELATION_DROPPED)
+		qdb_shorten_length(enter(table, &change->locator), change->block);
+	else if (change->kind == QDB_DATABASE_DROPPED)
+		drop_database(table, change->locator.spcOid, change->locator.dbOid);
 }
 
 /* Returns false if the WAL cannot be read up to the checkpoint's redo point. */
@@ -95,21 +67,17 @@ apply_wal(HTAB *table, XLogRecPtr from, const CheckPoint *checkpoint)
 {
 	QdbWalPath *path = qdb_local_wal_path(checkpoint->ThisTimeLineID);
 	XLogReaderState *reader;
-	XLogRecPtr	next = qdb_record_start(from);
-	char	   *message;
+	bool		complete;
 
 	if (path == NULL)
 		return false;
 	reader = qdb_wal_reader(path);
-	XLogBeginRead(reader, next);
-	while (next < checkpoint->redo && XLogReadRecord(reader, &message) != NULL)
-	{
-		apply_removals(table, reader);
-		apply_growth(table, reader);
-		next = qdb_record_start(reader->EndRecPtr);
-	}
+	XLogBeginRead(reader, qdb_record_start(from));
+	while (qdb_read_record(reader, checkpoint->redo))
+		qdb_visit_file_changes(reader, apply_change, table);
+	complete = qdb_reader_has_reached(reader, checkpoint->redo);
 	qdb_wal_reader_free(reader);
-	return next >= checkpoint->redo;
+	return complete;
 }
 
 static QdbLengths *

@@ -23,22 +23,6 @@
 #include "server/replay.h"
 #include "storage/fd.h"
 
-/* Only the timelines of a source's path are used, so all paths read from pg_wal. */
-static QdbWalPath *
-read_path(const char *directory, TimeLineID timeline)
-{
-	char		name[MAXFNAMELEN];
-	QdbHistory	history = {0};
-	QdbWalPath *path;
-
-	TLHistoryFileName(name, timeline);
-	if (timeline > 1 && !qdb_history_read_at(psprintf("%s/%s", directory, name), &history))
-		ereport(ERROR, (errmsg("could not read the history of timeline %u", timeline)));
-	path = qdb_wal_path(XLOGDIR, &history, timeline);
-	qdb_history_free(&history);
-	return path;
-}
-
 /* The first record at or after the switch point, or InvalidXLogRecPtr.  Segments are removed oldest first. */
 static XLogRecPtr
 find_first_record(XLogReaderState *reader, XLogRecPtr fork, XLogRecPtr replayed)
@@ -62,13 +46,11 @@ scan_diverged_wal(QdbLostWal *wal, QdbWalPath *own, XLogRecPtr fork, XLogRecPtr 
 {
 	XLogReaderState *reader = qdb_wal_reader(own);
 	XLogRecPtr	first = find_first_record(reader, fork, replayed);
-	char	   *message;
 
 	wal->lost = qdb_lost_begin();
 	wal->start = wal->end = first == qdb_record_start(fork) ? fork : first;
-	while (first != InvalidXLogRecPtr && XLogReadRecord(reader, &message) != NULL)
+	while (first != InvalidXLogRecPtr && qdb_read_record(reader, PG_UINT64_MAX))
 	{
-		CHECK_FOR_INTERRUPTS();
 		qdb_lost_count(wal->lost, reader);
 		wal->end = reader->EndRecPtr;
 	}
@@ -83,7 +65,7 @@ save_lost(const QdbClone *clone)
 {
 	QdbLostWal	wal = {.epoch = clone->welcome.epoch};
 	QdbWalPath *own;
-	QdbWalPath *source;
+	QdbHistory	source;
 	TimeLineID	timeline;
 	XLogRecPtr	replayed = GetXLogReplayRecPtr(&timeline);
 	XLogRecPtr	fork;
@@ -91,9 +73,10 @@ save_lost(const QdbClone *clone)
 	if (replayed == InvalidXLogRecPtr)
 		return "";
 	wal.timeline = qdb_newest_timeline(timeline);
-	wal.path = own = read_path(XLOGDIR, wal.timeline);
-	source = read_path(QDB_CLONE_DIR "/" XLOGDIR, clone->welcome.timeline);
-	if (!qdb_rewind_fork(own->parts, own->nparts, source->parts, source->nparts, &timeline, &fork) ||
+	wal.path = own = qdb_wal_path(XLOGDIR, qdb_require_history(wal.timeline));
+	if (!qdb_history_read_in(QDB_CLONE_DIR "/" XLOGDIR, clone->welcome.timeline, &source))
+		ereport(ERROR, (errmsg("could not read the history of timeline %u", clone->welcome.timeline)));
+	if (!qdb_rewind_fork(own->history.parts, own->history.nparts, source.parts, source.nparts, &timeline, &fork) ||
 		!scan_diverged_wal(&wal, own, fork, replayed))
 		return "";
 	if (wal.start != fork)

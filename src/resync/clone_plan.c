@@ -128,19 +128,16 @@ static QdbWalPath *
 open_path(QdbClone *clone)
 {
 	TimeLineID	tip = clone->welcome.timeline;
-	QdbHistory	history = {0};
-	char		name[MAXFNAMELEN];
+	QdbHistory	history;
 	QdbWalPath *path;
 
-	TLHistoryFileName(name, tip);
-	if (tip > 1 && !qdb_history_read_at(psprintf(STAGED_WAL "/%s", name), &history))
+	if (!qdb_history_read_in(STAGED_WAL, tip, &history))
 	{
 		(void) qdb_fetch_fail(clone->fetch, "could not read the source node's history of timeline %u", tip);
 		return NULL;
 	}
-	path = qdb_wal_path(STAGED_WAL, &history, tip);
+	path = qdb_wal_path(STAGED_WAL, history);
 	path->system_identifier = clone->welcome.system_identifier;
-	qdb_history_free(&history);
 	return path;
 }
 
@@ -148,9 +145,9 @@ open_path(QdbClone *clone)
 static bool
 fetch_range(QdbClone *clone, const QdbWalPath *path, XLogRecPtr from, XLogRecPtr to, WalSink *sink)
 {
-	for (int i = 0; i < path->nparts; i++)
+	for (int i = 0; i < path->history.nparts; i++)
 	{
-		const QdbTimelinePart *part = &path->parts[i];
+		const QdbTimelinePart *part = &path->history.parts[i];
 		XLogRecPtr	begin = Max(from, part->begin - part->begin % wal_segment_size);
 		XLogRecPtr	end = Min(to, part->end);
 

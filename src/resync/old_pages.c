@@ -20,8 +20,6 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "catalog/storage_xlog.h"
-#include "commands/dbcommands_xlog.h"
 #include "miscadmin.h"
 #include "storage/bufpage.h"
 #include "storage/fd.h"
@@ -30,6 +28,7 @@
 #include "base/settings/limit_change.h"
 #include "base/status.h"
 #include "core/election/steps.h"
+#include "failover/file_changes.h"
 #include "failover/own_wal.h"
 #include "resync/checksums.h"
 #include "resync/old_pages.h"
@@ -161,51 +160,31 @@ compare_cells(const void *a, const void *b)
 }
 
 static void
-note_changes(List *pages, XLogReaderState *record)
+note_write(List *pages, const QdbFileChange *change)
 {
-	for (int id = 0; id <= XLogRecMaxBlockId(record); id++)
-	{
-		RelFileLocator locator;
-		ForkNumber	fork;
-		QdbOldPage	key;
-		const ListCell *cell;
-		QdbOldPage *old;
+	QdbOldPage	key = {{change->locator.spcOid, change->locator.dbOid, change->locator.relNumber}, change->block};
+	const ListCell *cell;
+	QdbOldPage *old;
 
-		if (!XLogRecGetBlockTagExtended(record, id, &locator, &fork, &key.block, NULL) || fork != MAIN_FORKNUM)
-			continue;
-		key.relation = (QdbRelationName) {locator.spcOid, locator.dbOid, locator.relNumber};
-		cell = bsearch(&(ListCell) {&key}, list_head(pages), list_length(pages), sizeof(ListCell), compare_cells);
-		if (cell != NULL && record->EndRecPtr > (old = lfirst(cell))->lsn)
-			old->fate = QDB_OLD_PAGE_IS_DOUBTFUL;
-	}
-}
-
-static bool
-is_relation(const QdbRelationName *name, const RelFileLocator *locator)
-{
-	return name->tablespace == locator->spcOid && name->database == locator->dbOid &&
-		name->relation == locator->relNumber;
+	cell = bsearch(&(ListCell) {&key}, list_head(pages), list_length(pages), sizeof(ListCell), compare_cells);
+	if (cell != NULL && change->end > (old = lfirst(cell))->lsn)
+		old->fate = QDB_OLD_PAGE_IS_DOUBTFUL;
 }
 
 /* The source has the file, so after a drop the file has been created again. */
 static bool
-removes_page(XLogReaderState *record, const QdbOldPage *old)
+removes_page(const QdbFileChange *change, const QdbOldPage *old)
 {
-	uint8		info = XLogRecGetInfo(record) & ~XLR_INFO_MASK;
-	const void *data = XLogRecGetData(record);
-	const xl_smgr_truncate *truncation = data;
-	const xl_smgr_create *creation = data;
+	const QdbRelationName *name = &old->relation;
 
-	if (XLogRecGetRmid(record) == RM_DBASE_ID)
-		return info == XLOG_DBASE_DROP && ((const xl_dbase_drop_rec *) data)->db_id == old->relation.database;
-	if (info == XLOG_SMGR_CREATE)
-		return is_relation(&old->relation, &creation->rlocator) && creation->forkNum == MAIN_FORKNUM;
-	return info == XLOG_SMGR_TRUNCATE && is_relation(&old->relation, &truncation->rlocator) &&
-		(truncation->flags & SMGR_TRUNCATE_HEAP) != 0 && truncation->blkno <= old->block;
+	return name->database == change->locator.dbOid &&
+		(change->kind == QDB_DATABASE_DROPPED ||
+		 (name->tablespace == change->locator.spcOid && name->relation == change->locator.relNumber &&
+		  change->block <= old->block));
 }
 
 static void
-note_removals(List *pages, XLogReaderState *record)
+note_removal(List *pages, const QdbFileChange *change)
 {
 	ListCell   *cell;
 
@@ -213,9 +192,20 @@ note_removals(List *pages, XLogReaderState *record)
 	{
 		QdbOldPage *old = lfirst(cell);
 
-		if (record->EndRecPtr > old->lsn && removes_page(record, old))
+		if (change->end > old->lsn && removes_page(change, old))
 			old->fate = QDB_OLD_PAGE_WAS_REMOVED;
 	}
+}
+
+static void
+note_change(const QdbFileChange *change, void *pages)
+{
+	if (!change->main_fork)
+		return;
+	if (change->kind == QDB_BLOCK_WRITTEN)
+		note_write(pages, change);
+	else if (change->kind != QDB_RELATION_DROPPED && change->kind != QDB_DATABASE_CREATED)
+		note_removal(pages, change);
 }
 
 /* Returns false if the source no longer has all of that WAL. */
@@ -223,22 +213,16 @@ static bool
 scan_source_wal(Scan *scan, XLogRecPtr from)
 {
 	XLogReaderState *reader = XLogReaderAllocate(wal_segment_size, NULL, XL_ROUTINE(.page_read = fetch_wal_page), scan);
-	XLogRecPtr	upto = qdb_record_start(scan->redo);
-	XLogRecPtr	next = qdb_record_start(from);
-	char	   *message;
+	bool		complete;
 
 	if (reader == NULL)
 		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	XLogBeginRead(reader, next);
-	for (; next < upto && XLogReadRecord(reader, &message) != NULL; next = qdb_record_start(reader->EndRecPtr))
-	{
-		CHECK_FOR_INTERRUPTS();
-		if (XLogRecGetRmid(reader) == RM_SMGR_ID || XLogRecGetRmid(reader) == RM_DBASE_ID)
-			note_removals(scan->pages, reader);
-		note_changes(scan->pages, reader);
-	}
+	XLogBeginRead(reader, qdb_record_start(from));
+	while (qdb_read_record(reader, scan->redo))
+		qdb_visit_file_changes(reader, note_change, scan->pages);
+	complete = qdb_reader_has_reached(reader, scan->redo);
 	XLogReaderFree(reader);
-	return next >= upto;
+	return complete;
 }
 
 static bool

@@ -87,8 +87,8 @@ check_recovery(const QdbRewind *rewind)
 {
 	TimeLineID	tip = rewind->welcome.timeline;
 
-	if (qdb_history_owner(&rewind->history, tip, rewind->checkpoint_lsn + 1) != rewind->checkpoint.ThisTimeLineID ||
-		qdb_history_owner(&rewind->history, tip, rewind->min_recovery) != tip ||
+	if (qdb_timeline_at(&rewind->history, rewind->checkpoint_lsn)->timeline != rewind->checkpoint.ThisTimeLineID ||
+		qdb_timeline_at(&rewind->history, rewind->min_recovery - 1)->timeline != tip ||
 		rewind->checkpoint_lsn >= rewind->fork || rewind->min_recovery < rewind->fork)
 		qdb_rewind_impossible("recovery would not start from the checkpoint at %X/%X of timeline %u",
 							  LSN_FORMAT_ARGS(rewind->checkpoint_lsn), rewind->checkpoint.ThisTimeLineID);

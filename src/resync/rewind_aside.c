@@ -17,8 +17,6 @@
 
 #include "access/xlog_internal.h"
 #include "catalog/pg_tablespace_d.h"
-#include "catalog/storage_xlog.h"
-#include "commands/dbcommands_xlog.h"
 #include "common/file_perm.h"
 #include "miscadmin.h"
 #include "storage/bufpage.h"
@@ -29,6 +27,7 @@
 #include "base/datadir/file.h"
 #include "base/datadir/listing.h"
 #include "base/datadir/statuses.h"
+#include "failover/file_changes.h"
 #include "resync/rewind.h"
 #include "server/files.h"
 #include "server/replay.h"
@@ -141,20 +140,14 @@ note_cut(Explanations *known, const RelFileLocator *locator, BlockNumber block)
 }
 
 static void
-note_record(Explanations *known, XLogReaderState *record)
+note_change(const QdbFileChange *change, void *arg)
 {
-	RmgrId		rmid = XLogRecGetRmid(record);
-	uint8		info = XLogRecGetInfo(record) & ~XLR_INFO_MASK;
-	const xl_smgr_truncate *cut = (const xl_smgr_truncate *) XLogRecGetData(record);
-	const RelFileLocator *dropped;
+	Explanations *known = arg;
 
-	known->truncates_statuses |= qdb_record_truncates_statuses(record);
-	if (rmid == RM_SMGR_ID && info == XLOG_SMGR_TRUNCATE && (cut->flags & SMGR_TRUNCATE_HEAP) != 0)
-		note_cut(known, &cut->rlocator, cut->blkno);
-	else if (rmid == RM_DBASE_ID && info == XLOG_DBASE_DROP)
-		known->databases = lappend_oid(known->databases, ((xl_dbase_drop_rec *) XLogRecGetData(record))->db_id);
-	for (int n = rmid == RM_XACT_ID ? qdb_dropped_relations(record, &dropped) : 0; n > 0; n--)
-		note_cut(known, &dropped[n - 1], 0);
+	if (change->kind == QDB_DATABASE_DROPPED)
+		known->databases = lappend_oid(known->databases, change->locator.dbOid);
+	else if (change->main_fork && (change->kind == QDB_RELATION_TRUNCATED || change->kind == QDB_RELATION_DROPPED))
+		note_cut(known, &change->locator, change->block);
 }
 
 static Explanations
@@ -162,19 +155,18 @@ read_source_wal(const QdbRewind *rewind)
 {
 	HASHCTL		ctl = {.keysize = sizeof(RelFileLocator),.entrysize = sizeof(QdbDivergedRelation)};
 	Explanations known = {0};
-	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, &rewind->history, rewind->welcome.timeline);
+	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, rewind->history);
 	XLogReaderState *reader;
-	char	   *message;
 
 	ctl.hcxt = CurrentMemoryContext;
 	known.relations = hash_create("removed relations", 256, &ctl, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 	path->fallback = XLOGDIR;
 	reader = qdb_wal_reader(path);
 	XLogBeginRead(reader, qdb_record_start(rewind->checkpoint.redo));
-	while (reader->EndRecPtr < rewind->min_recovery && XLogReadRecord(reader, &message) != NULL)
+	while (qdb_read_record(reader, rewind->min_recovery))
 	{
-		CHECK_FOR_INTERRUPTS();
-		note_record(&known, reader);
+		known.truncates_statuses |= qdb_record_truncates_statuses(reader);
+		qdb_visit_file_changes(reader, note_change, &known);
 	}
 	qdb_wal_reader_free(reader);
 	qdb_raise_read_error(path);

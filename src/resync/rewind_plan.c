@@ -70,17 +70,6 @@ fetch_history(QdbRewind *rewind, TimeLineID timeline)
 	pfree(content);
 }
 
-static bool
-is_ancestor(const QdbHistory *history, TimeLineID timeline)
-{
-	for (int i = 0; i < history->nlines; i++)
-	{
-		if (history->lines[i].timeline == timeline)
-			return true;
-	}
-	return false;
-}
-
 /*
  * Stages the source's history file, and those of its ancestors that are missing
  * here.  Any other missing number gets a placeholder, or startup would not see
@@ -89,13 +78,10 @@ is_ancestor(const QdbHistory *history, TimeLineID timeline)
 void
 qdb_rewind_history(QdbRewind *rewind)
 {
-	char		name[MAXFNAMELEN];
-
 	if (rewind->welcome.timeline > 1)
 		fetch_history(rewind, rewind->welcome.timeline);
-	TLHistoryFileName(name, rewind->welcome.timeline);
-	if (!qdb_history_read_at(psprintf(QDB_REWIND_WAL "/%s", name), &rewind->history) ||
-		rewind->history.nlines == 0)
+	if (!qdb_history_read_in(QDB_REWIND_WAL, rewind->welcome.timeline, &rewind->history) ||
+		qdb_history_parent(&rewind->history) == NULL)
 		ereport(ERROR, (errmsg("could not read the source node's history of timeline %u", rewind->welcome.timeline)));
 	for (TimeLineID timeline = 2; timeline < rewind->welcome.timeline; timeline++)
 	{
@@ -104,7 +90,7 @@ qdb_rewind_history(QdbRewind *rewind)
 		TLHistoryFilePath(path, timeline);
 		if (qdb_file_exists(path))
 			continue;
-		if (is_ancestor(&rewind->history, timeline))
+		if (qdb_history_find(&rewind->history, timeline) != NULL)
 			fetch_history(rewind, timeline);
 		else
 			stage_history(rewind, timeline, QDB_PLACEHOLDER);
@@ -147,16 +133,18 @@ take_wal(QdbFetch *fetch, const QdbTransferRequest *request, const QdbTransferAn
 static XLogRecPtr
 stage_common_wal(QdbRewind *rewind, TimeLineID timeline, XLogRecPtr from)
 {
+	const QdbHistory *history = &rewind->own_path->history;
+
 	if (from >= rewind->fork)
 		return from;
-	for (int i = rewind->own_path->nparts - 1; i >= 0 && rewind->own_path->parts[i].end >= rewind->fork; i--)
+	for (int i = history->nparts - 1; i >= 0 && history->parts[i].end >= rewind->fork; i--)
 	{
-		TimeLineID	own = rewind->own_path->parts[i].timeline;
+		TimeLineID	own = history->parts[i].timeline;
 		char		path[MAXPGPATH];
 		char		staged[MAXPGPATH];
 
 		wal_name(path, XLOGDIR, own, from / wal_segment_size);
-		if (!qdb_segment_reaches(path, own, rewind->fork))
+		if (!qdb_segment_reaches(own, rewind->fork))
 			continue;
 		wal_name(staged, QDB_REWIND_WAL, timeline, from / wal_segment_size);
 		if (!qdb_copy_cut(path, staged, rewind->fork - from, false))
@@ -189,9 +177,9 @@ put_segments(QdbRewind *rewind, TimeLineID timeline, XLogRecPtr from, XLogRecPtr
 
 /* Verifies all WAL that replay will read, local or staged, and returns the end of its last whole record. */
 static XLogRecPtr
-find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
+find_staged_end(QdbRewind *rewind)
 {
-	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, &rewind->history, rewind->welcome.timeline);
+	QdbWalPath *path = qdb_wal_path(QDB_REWIND_WAL, rewind->history);
 	XLogRecPtr	end;
 	XLogRecPtr	copy;
 
@@ -199,7 +187,7 @@ find_staged_end(QdbRewind *rewind, const QdbWalPath *source)
 	if (!qdb_wal_is_intact(path, rewind->checkpoint.redo, rewind->end.flush, &end))
 		qdb_rewind_impossible("WAL at %X/%X is damaged on %s", LSN_FORMAT_ARGS(end),
 							  end < rewind->fork ? "this node" : qdb_member_label(rewind->grant->holder));
-	if (end <= source->parts[source->nparts - 1].begin)
+	if (end <= qdb_history_tip(&rewind->history)->begin)
 		ereport(ERROR, (errmsg("the source node has no WAL record on timeline %u", rewind->welcome.timeline)));
 	if ((copy = qdb_find_outdated_copy(path, rewind->checkpoint.redo, end)) != InvalidXLogRecPtr)
 		qdb_rewind_impossible(QDB_OUTDATED_COPY_WHY, LSN_FORMAT_ARGS(copy));
@@ -252,7 +240,7 @@ plan_removal(const char *path, TimeLineID timeline, XLogSegNo segno, bool histor
 void
 qdb_rewind_wal(QdbRewind *rewind)
 {
-	QdbWalPath *source = qdb_wal_path(XLOGDIR, &rewind->history, rewind->welcome.timeline);
+	const QdbHistory *source = &rewind->history;
 	WalSink		sink = {.file = -1};
 
 	qdb_rewind_need(rewind, qdb_fetch_position(rewind->fetch, &rewind->end));
@@ -291,7 +279,7 @@ qdb_rewind_wal(QdbRewind *rewind)
 	}
 	if (sink.file >= 0)
 		FileClose(sink.file);
-	rewind->min_recovery = find_staged_end(rewind, source);
+	rewind->min_recovery = find_staged_end(rewind);
 }
 
 void

@@ -21,12 +21,10 @@
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "base/datadir/floor.h"
-#include "catalog/storage_xlog.h"
-#include "commands/dbcommands_xlog.h"
 #include "failover/failover.h"
+#include "failover/file_changes.h"
 #include "resync/rewind.h"
 #include "miscadmin.h"
-#include "server/replay.h"
 
 #define SHOW_BYTES	(1024 * 1024)
 
@@ -46,7 +44,7 @@ path_of(TimeLineID timeline)
  * source's WAL from the end of its own.
  */
 static void
-move_fork_to_own_end(QdbRewind *rewind, const QdbWalPath *source)
+move_fork_to_own_end(QdbRewind *rewind, const QdbHistory *source)
 {
 	XLogRecPtr	end = qdb_last_record_end(rewind->own_path, rewind->own.checkPoint, PG_UINT64_MAX);
 
@@ -75,14 +73,14 @@ refuse_namesake(const QdbRewind *rewind)
 void
 qdb_rewind_find_fork(QdbRewind *rewind)
 {
-	QdbWalPath *source = qdb_wal_path(XLOGDIR, &rewind->history, rewind->welcome.timeline);
+	const QdbHistory *source = &rewind->history;
 	TimeLineID	replayed;
 
 	refuse_namesake(rewind);
 	(void) GetXLogReplayRecPtr(&replayed);
 	rewind->own_timeline = qdb_newest_timeline(replayed);
 	rewind->own_path = path_of(rewind->own_timeline);
-	if (!qdb_rewind_fork(rewind->own_path->parts, rewind->own_path->nparts,
+	if (!qdb_rewind_fork(rewind->own_path->history.parts, rewind->own_path->history.nparts,
 						 source->parts, source->nparts, &rewind->fork_timeline, &rewind->fork))
 		qdb_rewind_impossible("timeline %u has no common ancestor with the primary's timeline %u",
 							  rewind->own_timeline, rewind->welcome.timeline);
@@ -126,11 +124,11 @@ was_primary(const QdbRewind *rewind)
 	TimeLineID	timeline = rewind->own_timeline;
 	const QdbGrant *grant;
 
-	for (int i = 0; i < rewind->own_path->nparts; i++)
+	for (int i = 0; i < rewind->own_path->history.nparts; i++)
 	{
-		if (rewind->own_path->parts[i].end > rewind->fork)
+		if (rewind->own_path->history.parts[i].end > rewind->fork)
 		{
-			timeline = rewind->own_path->parts[i].timeline;
+			timeline = rewind->own_path->history.parts[i].timeline;
 			break;
 		}
 	}
@@ -236,25 +234,30 @@ note_block(QdbRewind *rewind, const RelFileLocator * node, BlockNumber block)
 }
 
 static void
-note_database(QdbRewind *rewind, Oid tablespace, Oid database)
+note_change(const QdbFileChange *change, void *arg)
 {
-	QdbDatabaseKey key = {tablespace, database};
+	QdbRewind  *rewind = arg;
+	QdbDivergedRelation *relation;
 
-	(void) hash_search(rewind->databases, &key, HASH_ENTER, NULL);
+	if (change->kind == QDB_DATABASE_CREATED || change->kind == QDB_DATABASE_DROPPED)
+	{
+		QdbDatabaseKey key = {change->locator.spcOid, change->locator.dbOid};
+
+		(void) hash_search(rewind->databases, &key, HASH_ENTER, NULL);
+		return;
+	}
+	relation = note_relation(rewind, &change->locator);
+	if (!change->main_fork)
+		return;
+	if (change->kind == QDB_BLOCK_WRITTEN)
+		note_block(rewind, &change->locator, change->block);
+	else if (change->kind == QDB_RELATION_TRUNCATED)
+		relation->cut = Min(relation->cut, change->block);
+	else
+		relation->recreated = true; /* or dropped, which replay may still do: it is fetched, whatever is here now */
 }
 
-/* Replay may remove them until the end: they are fetched, whatever is here now. */
-static void
-note_end_of_transaction(QdbRewind *rewind, XLogReaderState *record)
-{
-	const RelFileLocator *dropped;
-	int			n = qdb_dropped_relations(record, &dropped);
-
-	for (int i = 0; i < n; i++)
-		note_relation(rewind, &dropped[i])->recreated = true;
-}
-
-/* Records that change files otherwise than by the blocks that they name. */
+/* Records that matter otherwise than by their changes of relation files. */
 static void
 note_special(QdbRewind *rewind, XLogReaderState *record)
 {
@@ -263,45 +266,7 @@ note_special(QdbRewind *rewind, XLogReaderState *record)
 	char	   *data = XLogRecGetData(record);
 
 	rewind->changed_maps |= rmid == RM_RELMAP_ID || rmid == RM_DBASE_ID;
-	if (rmid == RM_SMGR_ID && info == XLOG_SMGR_CREATE)
-	{
-		xl_smgr_create *create = (xl_smgr_create *) data;
-
-		if (create->forkNum == MAIN_FORKNUM)
-			note_relation(rewind, &create->rlocator)->recreated = true;
-		else
-			(void) note_relation(rewind, &create->rlocator);
-	}
-	else if (rmid == RM_SMGR_ID && info == XLOG_SMGR_TRUNCATE)
-	{
-		xl_smgr_truncate *cut = (xl_smgr_truncate *) data;
-		QdbDivergedRelation *relation = note_relation(rewind, &cut->rlocator);
-
-		if ((cut->flags & SMGR_TRUNCATE_HEAP) != 0)
-			relation->cut = Min(relation->cut, cut->blkno);
-	}
-	else if (rmid == RM_DBASE_ID && info == XLOG_DBASE_CREATE_FILE_COPY)
-	{
-		xl_dbase_create_file_copy_rec *create = (xl_dbase_create_file_copy_rec *) data;
-
-		note_database(rewind, create->tablespace_id, create->db_id);
-	}
-	else if (rmid == RM_DBASE_ID && info == XLOG_DBASE_CREATE_WAL_LOG)
-	{
-		xl_dbase_create_wal_log_rec *create = (xl_dbase_create_wal_log_rec *) data;
-
-		note_database(rewind, create->tablespace_id, create->db_id);
-	}
-	else if (rmid == RM_DBASE_ID && info == XLOG_DBASE_DROP)
-	{
-		xl_dbase_drop_rec *drop = (xl_dbase_drop_rec *) data;
-
-		for (int i = 0; i < drop->ntablespaces; i++)
-			note_database(rewind, drop->tablespace_ids[i], drop->db_id);
-	}
-	else if (rmid == RM_XACT_ID)
-		note_end_of_transaction(rewind, record);
-	else if (rmid == RM_XLOG_ID && info == XLOG_FPW_CHANGE)
+	if (rmid == RM_XLOG_ID && info == XLOG_FPW_CHANGE)
 	{
 		bool		on;
 
@@ -313,23 +278,6 @@ note_special(QdbRewind *rewind, XLogReaderState *record)
 			 (XLogRecGetInfo(record) & XLR_SPECIAL_REL_UPDATE) != 0)
 		qdb_rewind_impossible("WAL record at %X/%X modifies relation files in an unrecognized way",
 							  LSN_FORMAT_ARGS(record->ReadRecPtr));
-}
-
-static void
-note_blocks(QdbRewind *rewind, XLogReaderState *record)
-{
-	for (int id = 0; id <= XLogRecMaxBlockId(record); id++)
-	{
-		RelFileLocator node;
-		ForkNumber	fork;
-		BlockNumber block;
-
-		if (!XLogRecGetBlockTagExtended(record, id, &node, &fork, &block, NULL))
-			continue;
-		(void) note_relation(rewind, &node);
-		if (fork == MAIN_FORKNUM)
-			note_block(rewind, &node, block);
-	}
 }
 
 static HTAB *
@@ -355,14 +303,11 @@ show_scanned(const QdbRewind *rewind)
 static void
 require_wal(const QdbRewind *rewind, TimeLineID timeline, XLogRecPtr position)
 {
-	for (int i = 0; i < rewind->own_path->nparts; i++)
-	{
-		const QdbTimelinePart *part = &rewind->own_path->parts[i];
+	const QdbTimelinePart *part = qdb_history_find(&rewind->own_path->history, timeline);
 
-		if (part->timeline == timeline && rewind->own_end < Min(position, part->end))
-			qdb_rewind_impossible("this node had WAL up to %X/%X, but its WAL is only readable up to %X/%X",
-								  LSN_FORMAT_ARGS(position), LSN_FORMAT_ARGS(rewind->own_end));
-	}
+	if (part != NULL && rewind->own_end < Min(position, part->end))
+		qdb_rewind_impossible("this node had WAL up to %X/%X, but its WAL is only readable up to %X/%X",
+							  LSN_FORMAT_ARGS(position), LSN_FORMAT_ARGS(rewind->own_end));
 }
 
 /* Records after a damaged one may have changed pages that the rewind would not fetch. */
@@ -387,7 +332,6 @@ qdb_rewind_scan(QdbRewind *rewind)
 {
 	XLogReaderState *reader = qdb_wal_reader(rewind->own_path);
 	XLogRecPtr	shown = rewind->fork;
-	char	   *message;
 
 	rewind->relations = make_table("diverged relations", sizeof(RelFileLocator), sizeof(QdbDivergedRelation));
 	rewind->segments = make_table("diverged blocks", sizeof(QdbSegmentKey), sizeof(QdbDivergedSegment));
@@ -395,11 +339,10 @@ qdb_rewind_scan(QdbRewind *rewind)
 	rewind->lost.lost = qdb_lost_begin();
 	rewind->own_end = rewind->fork;
 	XLogBeginRead(reader, qdb_record_start(rewind->fork));
-	while (XLogReadRecord(reader, &message) != NULL)
+	while (qdb_read_record(reader, PG_UINT64_MAX))
 	{
-		CHECK_FOR_INTERRUPTS();
 		note_special(rewind, reader);
-		note_blocks(rewind, reader);
+		qdb_visit_file_changes(reader, note_change, rewind);
 		qdb_lost_count(rewind->lost.lost, reader);
 		rewind->own_end = reader->EndRecPtr;
 		if (rewind->own_end - shown >= SHOW_BYTES)

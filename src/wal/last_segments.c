@@ -16,7 +16,6 @@
 
 #include <unistd.h>
 
-#include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
@@ -26,6 +25,7 @@
 
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "wal/streamer.h"
 
 /* PostgreSQL removes files with this prefix after a crash. */
@@ -44,24 +44,22 @@ has_segment(TimeLineID timeline, XLogSegNo segment, char path[MAXPGPATH])
 
 /* Returns the lowest timeline of the history that has a segment, or 0. */
 static TimeLineID
-oldest_timeline_in_wal(List *history)
+oldest_timeline_in_wal(const QdbHistory *history)
 {
-	DIR		   *dir = AllocateDir(XLOGDIR);
-	const struct dirent *entry;
+	QdbListing	dir = {XLOGDIR};
 	TimeLineID	oldest = 0;
 
-	while ((entry = ReadDir(dir, XLOGDIR)) != NULL)
+	while (qdb_next_name(&dir))
 	{
 		TimeLineID	timeline;
 		XLogSegNo	segment;
 
-		if (!IsXLogFileName(entry->d_name))
+		if (!IsXLogFileName(dir.name))
 			continue;
-		XLogFromFileName(entry->d_name, &timeline, &segment, wal_segment_size);
-		if ((oldest == 0 || timeline < oldest) && tliInHistory(timeline, history))
+		XLogFromFileName(dir.name, &timeline, &segment, wal_segment_size);
+		if ((oldest == 0 || timeline < oldest) && qdb_history_find(history, timeline) != NULL)
 			oldest = timeline;
 	}
-	FreeDir(dir);
 	return oldest;
 }
 
@@ -87,16 +85,16 @@ write_copy(int from, int to, int length)
 }
 
 static void
-copy_last_segment(const TimeLineHistoryEntry *timeline, const char *source)
+copy_last_segment(const QdbTimelinePart *part, const char *source)
 {
-	XLogSegNo	segment = timeline->end / wal_segment_size;
+	XLogSegNo	segment = part->end / wal_segment_size;
 	char		name[MAXFNAMELEN];
 	char		path[MAXPGPATH];
 	int			from;
 	int			to;
 
-	XLogFileName(name, timeline->tli, segment, wal_segment_size);
-	XLogFilePath(path, timeline->tli, segment, wal_segment_size);
+	XLogFileName(name, part->timeline, segment, wal_segment_size);
+	XLogFilePath(path, part->timeline, segment, wal_segment_size);
 	if (qdb_free_space(XLOGDIR) < SPARE_BYTES + ((uint64) qdb_min_free_space_mb << 20) + wal_segment_size)
 		ereport(ERROR,
 				(errcode(ERRCODE_DISK_FULL),
@@ -104,7 +102,7 @@ copy_last_segment(const TimeLineHistoryEntry *timeline, const char *source)
 				 errhint("Free some space, turn off \"summarize_wal\", or install the current minor release of PostgreSQL.")));
 	from = OpenTransientFile(source, O_RDONLY | PG_BINARY);
 	to = from < 0 ? -1 : OpenTransientFile(NEW_PATH, O_WRONLY | O_CREAT | O_TRUNC | PG_BINARY);
-	if (to < 0 || !write_copy(from, to, (int) (timeline->end % wal_segment_size)))
+	if (to < 0 || !write_copy(from, to, (int) (part->end % wal_segment_size)))
 		ereport(ERROR, (errcode_for_file_access(), errmsg("could not copy file \"%s\" to \"%s\": %m", source, path)));
 	CloseTransientFile(from);
 	CloseTransientFile(to);
@@ -118,25 +116,22 @@ copy_last_segment(const TimeLineHistoryEntry *timeline, const char *source)
 		qdb_discard_file(path);
 }
 
-/* Returns true if it has written the segment.  "age" is the timeline's position in the history. */
+/* Returns true if it has written the segment. */
 static bool
-restore_last_segment(const List *history, int age)
+restore_last_segment(const QdbHistory *history, const QdbTimelinePart *part)
 {
-	const TimeLineHistoryEntry *timeline = list_nth(history, age);
-	XLogSegNo	segment = timeline->end / wal_segment_size;
+	XLogSegNo	segment = part->end / wal_segment_size;
 	char		path[MAXPGPATH];
 
-	if (timeline->end % wal_segment_size == 0 || has_segment(timeline->tli, segment, path))
+	if (part->end % wal_segment_size == 0 || has_segment(part->timeline, segment, path))
 		return false;
-	while (--age >= 0)
+	for (const QdbTimelinePart *later = part + 1; later <= qdb_history_tip(history); later++)
 	{
-		const TimeLineHistoryEntry *later = list_nth(history, age);
-
 		if (later->begin / wal_segment_size != segment)
 			break;
-		if (has_segment(later->tli, segment, path))
+		if (has_segment(later->timeline, segment, path))
 		{
-			copy_last_segment(timeline, path);
+			copy_last_segment(part, path);
 			return true;
 		}
 	}
@@ -151,7 +146,7 @@ qdb_restore_last_segments(void)
 	static bool restored_before = false;
 	TimeLineID	current = 0;
 	TimeLineID	oldest;
-	List	   *history;
+	QdbHistory	history;
 	bool		restored = false;
 
 	if (!qdb_summarizer_needs_own_segments())
@@ -165,17 +160,17 @@ qdb_restore_last_segments(void)
 		current = GetWALInsertionTimeLine();
 	if (current == done_for || current == 0)
 		return;
-	history = readTimeLineHistory(current);
-	oldest = oldest_timeline_in_wal(history);
-	for (int age = list_length(history) - 1; age > 0 && oldest != 0 && !restored; age--)
+	history = qdb_require_history(current);
+	oldest = oldest_timeline_in_wal(&history);
+	for (int i = 0; i < history.nparts - 1 && oldest != 0 && !restored; i++)
 	{
-		if (((const TimeLineHistoryEntry *) list_nth(history, age))->tli >= oldest)
-			restored = restore_last_segment(history, age);
+		if (history.parts[i].timeline >= oldest)
+			restored = restore_last_segment(&history, &history.parts[i]);
 	}
 	if (!restored)
 		done_for = current;
 	if (!restored && restored_before)
 		qdb_restart_summarizer();
 	restored_before = restored;
-	list_free_deep(history);
+	qdb_history_free(&history);
 }

@@ -97,12 +97,12 @@ typedef struct QdbWalCopy
 } QdbWalCopy;
 
 /* Gets at least one valid record that follows damaged->end.  Sets *copy if the result is QDB_REPAIR_SOUND. */
-extern QdbRepairOutcome qdb_fetch_wal_copy(const QdbWalCheck *damaged, const List *history, XLogRecPtr limit,
+extern QdbRepairOutcome qdb_fetch_wal_copy(const QdbWalCheck *damaged, const QdbHistory *history, XLogRecPtr limit,
 										   QdbWalCopy *copy);
 
 /* ---- repair_write.c: these raise errors, and exit if the job was canceled ---- */
 extern void qdb_exit_if_canceled(const QdbWalJob *job);
-extern void qdb_store_wal_copy(const QdbWalJob *job, const List *history, const QdbWalCopy *copy);
+extern void qdb_store_wal_copy(const QdbWalJob *job, const QdbHistory *history, const QdbWalCopy *copy);
 
 /* Gives a short file its full size, and returns true if it was short. */
 extern bool qdb_extend_segment(const QdbWalJob *job, const char *path);

@@ -109,7 +109,7 @@ take_piece(QdbWalCheck *check, const QdbFrame *piece, QdbWalCopy *copy)
 }
 
 static QdbRepairOutcome
-fetch_records(QdbWalCheck check, const List *history, XLogRecPtr limit, QdbWalCopy *copy)
+fetch_records(QdbWalCheck check, const QdbHistory *history, XLogRecPtr limit, QdbWalCopy *copy)
 {
 	XLogRecPtr	wanted = Min(check.position + COPY_BYTES, qdb_segment_end(check.position - 1));
 	Size		size = 2 * COPY_BYTES;
@@ -143,7 +143,7 @@ fetch_records(QdbWalCheck check, const List *history, XLogRecPtr limit, QdbWalCo
 }
 
 QdbRepairOutcome
-qdb_fetch_wal_copy(const QdbWalCheck *damaged, const List *history, XLogRecPtr limit, QdbWalCopy *copy)
+qdb_fetch_wal_copy(const QdbWalCheck *damaged, const QdbHistory *history, XLogRecPtr limit, QdbWalCopy *copy)
 {
 	static uint32 next = 0;		/* the member that helped last is asked first */
 	QdbState   *state = qdb_copy_state();

@@ -31,7 +31,7 @@ publish(const QdbWalJob *job, const QdbWalDamage *result, XLogRecPtr reached)
 
 /* Replaces the records after check->end, unless that was just done to no effect. */
 static bool
-repair(const QdbWalJob *job, const List *history, const QdbWalCheck *check)
+repair(const QdbWalJob *job, const QdbHistory *history, const QdbWalCheck *check)
 {
 	static XLogRecPtr stored_upto = InvalidXLogRecPtr;
 	QdbWalDamage damage = {.from = check->end,.noticed = check->position - 1};
@@ -63,7 +63,7 @@ repair(const QdbWalJob *job, const List *history, const QdbWalCheck *check)
 
 /* A file can be cut off after the last record.  Recovery reads whole pages, and fails on a part of one. */
 static void
-check_size(const QdbWalJob *job, const List *history, XLogRecPtr position)
+check_size(const QdbWalJob *job, const QdbHistory *history, XLogRecPtr position)
 {
 	char		path[MAXPGPATH];
 	char	   *what;
@@ -80,28 +80,28 @@ static void
 run_job(const QdbWalJob *job)
 {
 	static const QdbWalDamage sound = {.outcome = QDB_REPAIR_SOUND};
-	List	   *history = readTimeLineHistory(job->timeline);
+	QdbHistory	history = qdb_require_history(job->timeline);
 	XLogRecPtr	from = job->from;
 	XLogRecPtr	upto = job->upto;
 	XLogRecPtr	start;
 	QdbWalCheck check;
 
-	if (qdb_segment_was_removed(history, from))
+	if (qdb_segment_was_removed(&history, from))
 	{
-		from = Max(qdb_segment_end(from), qdb_oldest_wal(history));
+		from = Max(qdb_segment_end(from), qdb_oldest_wal(&history));
 		upto += from - job->from;
 	}
-	qdb_begin_local_check(&check, history, from, job->oldest);
+	qdb_begin_local_check(&check, &history, from, job->oldest);
 	start = check.position;
-	while (!qdb_check_local_wal(&check, history, upto, job->limit))
+	while (!qdb_check_local_wal(&check, &history, upto, job->limit))
 	{
 		qdb_note_sound_wal(start, qdb_segment_start(check.end));
-		if (qdb_segment_was_removed(history, check.position - 1))
+		if (qdb_segment_was_removed(&history, check.position - 1))
 		{
 			publish(job, &sound, qdb_segment_end(check.position - 1));
 			return;
 		}
-		if (!repair(job, history, &check))
+		if (!repair(job, &history, &check))
 			return;
 
 		/* A missing or short file is damaged up to its end. */
@@ -110,7 +110,7 @@ run_job(const QdbWalJob *job)
 	}
 	qdb_note_sound_wal(start, check.end);
 	if (check.position == job->limit)
-		check_size(job, history, job->limit - 1);
+		check_size(job, &history, job->limit - 1);
 	publish(job, &sound, check.end >= upto ? check.end : job->limit);
 }
 

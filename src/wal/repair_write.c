@@ -151,7 +151,7 @@ restart_receiver(XLogRecPtr segment_start)
  * segment would hide that some processes write to the lost one.
  */
 static void
-create_segment(const QdbWalJob *job, const List *history, const char *path, const QdbWalCopy *copy,
+create_segment(const QdbWalJob *job, const QdbHistory *history, const char *path, const QdbWalCopy *copy,
 			   XLogRecPtr from, XLogRecPtr upto)
 {
 	int			fd;
@@ -179,13 +179,13 @@ create_segment(const QdbWalJob *job, const List *history, const char *path, cons
 
 /* The range lies in one page.  Returns false if it has the right bytes already. */
 static bool
-patch_page(const QdbWalJob *job, const List *history, const char *path, const QdbWalCopy *copy,
+patch_page(const QdbWalJob *job, const QdbHistory *history, const char *path, const QdbWalCopy *copy,
 		   XLogRecPtr from, XLogRecPtr upto)
 {
 	static const char zeros[XLOG_BLCKSZ];
 	char		page[XLOG_BLCKSZ];
 	char		name[MAXPGPATH];
-	size_t		got = qdb_read_segment(qdb_file_timeline_at(history, from)->tli, from, page, upto - from);
+	size_t		got = qdb_read_segment(qdb_file_timeline_at(history, from)->timeline, from, page, upto - from);
 	int			fd;
 
 	if (got == upto - from && memcmp(page, copy->bytes + (from - copy->start), got) == 0)
@@ -203,7 +203,7 @@ patch_page(const QdbWalJob *job, const List *history, const char *path, const Qd
 
 /* The range lies in one segment. */
 static void
-store_range(const QdbWalJob *job, const List *history, const QdbWalCopy *copy, XLogRecPtr from, XLogRecPtr upto)
+store_range(const QdbWalJob *job, const QdbHistory *history, const QdbWalCopy *copy, XLogRecPtr from, XLogRecPtr upto)
 {
 	char		path[MAXPGPATH];
 	bool		changed = false;
@@ -230,7 +230,7 @@ store_range(const QdbWalJob *job, const List *history, const QdbWalCopy *copy, X
 }
 
 void
-qdb_store_wal_copy(const QdbWalJob *job, const List *history, const QdbWalCopy *copy)
+qdb_store_wal_copy(const QdbWalJob *job, const QdbHistory *history, const QdbWalCopy *copy)
 {
 	for (XLogRecPtr from = copy->start; from < copy->end; from = qdb_segment_end(from))
 		store_range(job, history, copy, from, Min(copy->end, qdb_segment_end(from)));

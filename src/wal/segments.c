@@ -3,73 +3,53 @@
  * segments.c
  *		Read and check this node's WAL files along a timeline history.
  *
- * No file stays open, because it could be recycled or replaced.
+ * No file stays open, because it could be recycled or replaced.  No ancestor's file stands in for a missing one,
+ * because the check is for the file that recovery and the archiver use.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "miscadmin.h"
-#include "storage/fd.h"
 
 #include "base/base.h"
-#include "base/datadir/file.h"
+#include "base/wal/wal_path.h"
 #include "wal/messages.h"
 #include "wal/segments.h"
 
 size_t
 qdb_read_segment(TimeLineID timeline, XLogRecPtr start, void *buffer, size_t length)
 {
-	char		path[MAXPGPATH];
+	QdbTimelinePart part;
+	QdbWalPath	path = qdb_path_along(qdb_sole_timeline(timeline, &part));
 	size_t		done;
-	int			failure;
-	int			fd;
 
-	XLogFilePath(path, timeline, start / wal_segment_size, wal_segment_size);
-	fd = BasicOpenFile(path, O_RDONLY | PG_BINARY);
-	if (fd < 0)
-		return 0;
-	done = qdb_read_range(fd, buffer, length, start % wal_segment_size);
-	failure = done < length && errno == 0 ? ENODATA : errno;
-	close(fd);
-	errno = failure;
+	if (qdb_read_wal_bytes(&path, start, buffer, Min(length, qdb_segment_end(start) - start), &done) == QDB_WAL_BYTES)
+		errno = ENODATA;
+	qdb_close_wal_file(&path);
 	return done;
 }
 
-const TimeLineHistoryEntry *
-qdb_timeline_at(const List *history, XLogRecPtr position)
+const QdbTimelinePart *
+qdb_file_timeline_at(const QdbHistory *history, XLogRecPtr position)
 {
-	ListCell   *cell;
-
-	foreach(cell, history)
-	{
-		const TimeLineHistoryEntry *entry = lfirst(cell);
-
-		if (entry->begin <= position)
-			return entry;
-	}
-	return llast(history);
-}
-
-const TimeLineHistoryEntry *
-qdb_file_timeline_at(const List *history, XLogRecPtr position)
-{
-	return qdb_timeline_at(history, qdb_segment_end(position) - 1);
+	return qdb_segment_holder(history, position, wal_segment_size, NULL);
 }
 
 void
-qdb_segment_path(const List *history, XLogRecPtr position, char path[MAXPGPATH])
+qdb_segment_path(const QdbHistory *history, XLogRecPtr position, char path[MAXPGPATH])
 {
-	XLogFilePath(path, qdb_file_timeline_at(history, position)->tli, position / wal_segment_size, wal_segment_size);
+	TimeLineID	timeline = qdb_file_timeline_at(history, position)->timeline;
+
+	XLogFilePath(path, timeline, position / wal_segment_size, wal_segment_size);
 }
 
 static bool
-is_absent(const List *history, XLogRecPtr position)
+is_absent(const QdbHistory *history, XLogRecPtr position)
 {
 	char		path[MAXPGPATH];
 
@@ -102,7 +82,7 @@ qdb_needed_wal(void)
 
 /* A slot's position can precede the oldest file, as after a crash.  So before the redo point, only a hole counts. */
 static XLogRecPtr
-first_required_segment(const List *history)
+first_required_segment(const QdbHistory *history)
 {
 	XLogRecPtr	first = qdb_segment_start(qdb_needed_wal());
 	XLogRecPtr	redo = qdb_segment_start(redo_position());
@@ -113,13 +93,13 @@ first_required_segment(const List *history)
 }
 
 bool
-qdb_segment_was_removed(const List *history, XLogRecPtr position)
+qdb_segment_was_removed(const QdbHistory *history, XLogRecPtr position)
 {
 	return is_absent(history, position) && position < first_required_segment(history);
 }
 
 XLogRecPtr
-qdb_oldest_wal(const List *history)
+qdb_oldest_wal(const QdbHistory *history)
 {
 	XLogRecPtr	first = first_required_segment(history);
 
@@ -133,11 +113,12 @@ qdb_oldest_wal(const List *history)
  * which no record follows.
  */
 static bool
-has_record_start(const List *history, XLogRecPtr page, XLogRecPtr from)
+has_record_start(const QdbHistory *history, XLogRecPtr page, XLogRecPtr from)
 {
+	TimeLineID	timeline = qdb_file_timeline_at(history, page)->timeline;
 	XLogPageHeaderData header;
 
-	if (qdb_read_segment(qdb_file_timeline_at(history, page)->tli, page, &header, sizeof(header)) != sizeof(header) ||
+	if (qdb_read_segment(timeline, page, &header, sizeof(header)) != sizeof(header) ||
 		header.xlp_magic != XLOG_PAGE_MAGIC || header.xlp_pageaddr != page)
 		return false;
 	if ((header.xlp_info & XLP_FIRST_IS_CONTRECORD) == 0)
@@ -147,7 +128,7 @@ has_record_start(const List *history, XLogRecPtr page, XLogRecPtr from)
 }
 
 void
-qdb_begin_local_check(QdbWalCheck *check, const List *history, XLogRecPtr from, XLogRecPtr oldest)
+qdb_begin_local_check(QdbWalCheck *check, const QdbHistory *history, XLogRecPtr from, XLogRecPtr oldest)
 {
 	XLogRecPtr	page = from - from % XLOG_BLCKSZ;
 
@@ -158,25 +139,24 @@ qdb_begin_local_check(QdbWalCheck *check, const List *history, XLogRecPtr from, 
 }
 
 uint32
-qdb_next_piece(QdbWalCheck *check, const List *history, XLogRecPtr limit)
+qdb_next_piece(QdbWalCheck *check, const QdbHistory *history, XLogRecPtr limit)
 {
-	const TimeLineHistoryEntry *entry = qdb_timeline_at(history, check->position);
+	const QdbTimelinePart *entry = qdb_timeline_at(history, check->position);
 
-	check->timeline = entry->tli;
-	if (entry->end > check->position)
-		limit = Min(limit, entry->end);
+	check->timeline = entry->timeline;
+	limit = Min(limit, entry->end);
 	return Min(limit - check->position, QDB_WAL_CHUNK_BYTES - check->position % QDB_WAL_CHUNK_BYTES);
 }
 
 bool
-qdb_check_local_wal(QdbWalCheck *check, const List *history, XLogRecPtr upto, XLogRecPtr limit)
+qdb_check_local_wal(QdbWalCheck *check, const QdbHistory *history, XLogRecPtr upto, XLogRecPtr limit)
 {
 	char	   *buffer = palloc(QDB_WAL_CHUNK_BYTES);
 
 	while (check->error == NULL && check->end < upto && check->position < limit)
 	{
 		uint32		length = qdb_next_piece(check, history, limit);
-		TimeLineID	timeline = qdb_file_timeline_at(history, check->position)->tli;
+		TimeLineID	timeline = qdb_file_timeline_at(history, check->position)->timeline;
 		size_t		got = qdb_read_segment(timeline, check->position, buffer, length);
 		int			failure = errno;
 

@@ -14,7 +14,6 @@
  */
 #include "postgres.h"
 
-#include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "utils/memutils.h"
@@ -85,14 +84,15 @@ qdb_store_refresh(void)
 		if (qdb_streams[i].serve != NULL && !qdb_streams[i].closing)
 			qdb_stream_refuse(&qdb_streams[i], true, "the primary or the role of this node has changed");
 	}
-	list_free_deep(qdb_store.history);
+	qdb_stop_reading_wal();
+	qdb_history_free(&qdb_store.history);
 	qdb_store = now;
-	qdb_store.history = NIL;
+	qdb_store.history = (QdbHistory) {0};
 	if (now.epoch == 0)
 		return;
 	(void) qdb_restore_history(now.timeline, true);
 	old = MemoryContextSwitchTo(TopMemoryContext);
-	qdb_store.history = readTimeLineHistory(now.timeline);
+	qdb_store.history = qdb_require_history(now.timeline);
 	MemoryContextSwitchTo(old);
 }
 

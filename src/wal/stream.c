@@ -16,7 +16,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "replication/walsender.h"
@@ -159,20 +158,21 @@ check_identity(QdbStream *stream, const QdbStreamHello *hello)
 static bool
 check_history(QdbStream *stream, TimeLineID timeline, XLogRecPtr lsn)
 {
+	const QdbTimelinePart *part = qdb_history_find(&qdb_seat.history, timeline);
 	XLogRecPtr	limit = qdb_seat.flush;
 
 	/* I4: it may have what this very boot has sent and not flushed yet. */
 	if (qdb_seat.taker == 0 && !qdb_seat.relay)
 		limit = Max(limit, pg_atomic_read_u64(&qdb_shared->quorum.sent));
 
-	if (!tliInHistory(timeline, qdb_seat.history))
+	if (part == NULL)
 	{
 		qdb_stream_refuse(stream, false, "timeline %u is not in the history of timeline %u; a rewind or a new clone is required",
 						  timeline, qdb_seat.timeline);
 		return false;
 	}
 	if (timeline != qdb_seat.timeline)
-		limit = tliSwitchPoint(timeline, qdb_seat.history, NULL);
+		limit = part->end;
 	if (lsn > limit && qdb_seat.relay)
 	{
 		/* It may have got that from the holder, and we get it too. */
@@ -327,7 +327,7 @@ handle_history_request(QdbStream *stream, const QdbFrame *frame)
 		qdb_stream_refuse(stream, false, "history file of timeline %u does not exist", timeline);
 		return;
 	}
-	if (tliInHistory(timeline, qdb_seat.history))
+	if (qdb_history_find(&qdb_seat.history, timeline) != NULL)
 		length = read_history_file(timeline, offset, content, sizeof(content), &history.file_size);
 	else
 		history.file_size = length = snprintf(content, sizeof(content), "%s", QDB_PLACEHOLDER);
@@ -382,7 +382,12 @@ handle_start(QdbStream *stream, const QdbFrame *frame)
 	stream->next_timeline = 0;
 	stream->valid_upto = InvalidXLogRecPtr;
 	if (stream->historic)
-		stream->valid_upto = tliSwitchPoint(timeline, qdb_seat.history, &stream->next_timeline);
+	{
+		const QdbTimelinePart *part = qdb_history_find(&qdb_seat.history, timeline);
+
+		stream->valid_upto = part->end;
+		stream->next_timeline = part[1].timeline;
+	}
 	stream->sent = lsn;
 	qdb_lag_reset(&stream->flush_lag);
 	qdb_lag_reset(&stream->apply_lag);

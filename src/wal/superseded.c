@@ -18,7 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access/timeline.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogarchive.h"
@@ -41,12 +40,12 @@
 
 /* Returns true if the file existed.  Recovery reads the successor's copy, which has the same bytes up to "end". */
 static bool
-remove_last_segment(const TimeLineHistoryEntry *timeline)
+remove_last_segment(const QdbTimelinePart *part)
 {
 	char		name[MAXFNAMELEN];
 	char		path[MAXPGPATH];
 
-	XLogFileName(name, timeline->tli, timeline->end / wal_segment_size, wal_segment_size);
+	XLogFileName(name, part->timeline, part->end / wal_segment_size, wal_segment_size);
 	snprintf(path, sizeof(path), XLOGDIR "/%s", name);
 	if (XLogArchiveIsReady(name))
 		return false;
@@ -80,19 +79,19 @@ shrink_history_file(TimeLineID timeline)
 
 /* Returns the number of files replaced, at most "limit". */
 static int
-shrink_history_files(const List *history, XLogRecPtr needed, int limit)
+shrink_history_files(const QdbHistory *history, XLogRecPtr needed, int limit)
 {
 	static TimeLineID done_upto = 0;
 	int			replaced = 0;
 
-	for (int age = list_length(history) - 1; age > 0 && replaced < limit; age--)
+	for (int age = history->nparts - 1; age > 0 && replaced < limit; age--)
 	{
-		const TimeLineHistoryEntry *timeline = list_nth(history, age);
+		const QdbTimelinePart *part = qdb_history_tip(history) - age;
 
-		if (timeline->tli <= done_upto || !qdb_history_file_is_superseded(timeline->end, age, needed))
+		if (part->timeline <= done_upto || !qdb_history_file_is_superseded(part->end, age, needed))
 			continue;
-		replaced += shrink_history_file(timeline->tli);
-		done_upto = timeline->tli;
+		replaced += shrink_history_file(part->timeline);
+		done_upto = part->timeline;
 	}
 	return replaced;
 }
@@ -104,7 +103,7 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 	static XLogRecPtr done_for = InvalidXLogRecPtr;
 	static TimeLineID done_upto = 0;
 	ControlFileData *control;
-	List	   *history;
+	QdbHistory	history = {0};
 	bool		crc_ok;
 	bool		summarized = qdb_summarizer_needs_own_segments();
 	int			removed = 0;
@@ -113,24 +112,24 @@ qdb_remove_superseded_wal(XLogRecPtr kept_from)
 		return;
 	control = get_controlfile(DataDir, &crc_ok);
 	if (crc_ok)
-		(void) qdb_restore_history(control->checkPointCopy.ThisTimeLineID, false);
-
-	/* The timeline of the last checkpoint comes first, and the oldest one last. */
-	history = crc_ok ? readTimeLineHistory(control->checkPointCopy.ThisTimeLineID) : NIL;
-	for (int age = list_length(history) - 1; age > 0 && removed < MAX_REMOVALS && !summarized; age--)
 	{
-		const TimeLineHistoryEntry *timeline = list_nth(history, age);
+		(void) qdb_restore_history(control->checkPointCopy.ThisTimeLineID, false);
+		history = qdb_require_history(control->checkPointCopy.ThisTimeLineID);
+	}
+	for (int age = history.nparts - 1; age > 0 && removed < MAX_REMOVALS && !summarized; age--)
+	{
+		const QdbTimelinePart *part = qdb_history_tip(&history) - age;
 
-		if (timeline->tli <= done_upto ||
-			!qdb_last_segment_is_superseded(timeline->begin, timeline->end, age,
+		if (part->timeline <= done_upto ||
+			!qdb_last_segment_is_superseded(part->begin, part->end, age,
 											Min(kept_from, control->checkPointCopy.redo), wal_segment_size))
 			continue;
-		removed += remove_last_segment(timeline);
-		done_upto = timeline->tli;
+		removed += remove_last_segment(part);
+		done_upto = part->timeline;
 	}
-	removed += shrink_history_files(history, Min(kept_from, control->checkPointCopy.redo), MAX_REMOVALS - removed);
+	removed += shrink_history_files(&history, Min(kept_from, control->checkPointCopy.redo), MAX_REMOVALS - removed);
 	if (crc_ok && removed < MAX_REMOVALS)
 		done_for = kept_from;
-	list_free_deep(history);
+	qdb_history_free(&history);
 	pfree(control);
 }

@@ -17,6 +17,11 @@
  * and the CRC alone would accept one in 2^32 of those.  We send the same
  * buffer that we validated.
  *
+ * core/wal/check.h is not used, because this runs for every commit.  That code
+ * copies each header into its state and takes a record in several steps, so
+ * that it can resume at any byte.  Here a record is whole in the buffer, or is
+ * tried again.
+ *
  * Only unflushed WAL is read here, and at most WINDOW_BYTES of it.  A backend
  * that writes more than that is not waiting for a commit.
  *

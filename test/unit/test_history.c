@@ -97,7 +97,79 @@ copies_of_wal_are_found_by_the_grants(void)
 	CHECK(qdb_timeline_with_copy(&granted, 5, 1, 0x3000000, segment, &end) == 1);
 }
 
+static void
+lines_are_parsed_as_in_recovery(void)
+{
+	uint32_t	timeline;
+	uint64_t	end;
+
+	CHECK(qdb_parse_history_line(" 7\t1/A0\treason\n", &timeline, &end, NULL) == QDB_LINE_ENTRY);
+	CHECK(timeline == 7 && end == 0x1000000A0);
+	CHECK(qdb_parse_history_line(" # 7\t1/A0\n", &timeline, &end, NULL) == QDB_LINE_COMMENT);
+	CHECK(qdb_parse_history_line("", &timeline, &end, NULL) == QDB_LINE_COMMENT);
+	CHECK(qdb_parse_history_line("7\t1\n", &timeline, &end, NULL) == QDB_LINE_MALFORMED);
+	CHECK(qdb_judge_history(&granted, 4, OF_4 "\0\0", sizeof(OF_4) + 1) == QDB_HISTORY_MALFORMED);
+}
+
+/* Returns the timelines as decimal digits.  A segment has 100 bytes. */
+static unsigned
+holders(QdbHistory history, uint64_t position)
+{
+	const QdbTimelinePart *part = NULL;
+	unsigned	digits = 0;
+
+	while ((part = qdb_segment_holder(&history, position, 100, part)) != NULL)
+		digits = digits * 10 + part->timeline;
+	return digits;
+}
+
+static void
+each_segment_has_its_files(void)
+{
+	QdbTimelinePart parts[] = {{1, 0, 150}, {2, 150, 170}, {4, 170, 400}, {5, 400, UINT64_MAX}};
+	QdbHistory	history = {.parts = parts,.nparts = 4};
+
+	CHECK(holders(history, 99) == 1);
+	CHECK(holders(history, 100) == 421 && holders(history, 199) == 421);
+	CHECK(holders(history, 200) == 4 && holders(history, 399) == 4);
+	CHECK(holders(history, 400) == 54 && holders(history, 500) == 5);
+	CHECK(holders(qdb_history_from(&history, 2), 100) == 42);
+	CHECK(holders(qdb_history_from(&history, 2), 0) == 2);
+	CHECK(holders(qdb_history_from(&history, 3), 100) == 0);
+	CHECK(qdb_timeline_at(&history, 149) == &parts[0] && qdb_timeline_at(&history, 150) == &parts[1]);
+}
+
+/* Timeline 3 left its parent later than timeline 4 did. */
+static void
+an_abandoned_timeline_has_no_bytes(void)
+{
+	QdbTimelinePart parts[] = {{2, 0, 390}, {3, 390, 150}, {4, 150, UINT64_MAX}};
+	QdbHistory	history = {.parts = parts,.nparts = 3};
+
+	CHECK(qdb_timeline_at(&history, 149)->timeline == 2);
+	CHECK(qdb_timeline_at(&history, 150)->timeline == 4 && qdb_timeline_at(&history, 390)->timeline == 4);
+	CHECK(holders(history, 0) == 2 && holders(history, 100) == 42 && holders(history, 300) == 4);
+}
+
+static void
+the_grants_give_a_history(void)
+{
+	QdbTimelinePart parts[QDB_MAX_GRANTS + 1];
+	QdbHistory	history = qdb_granted_history(&granted, 4, parts);
+	const QdbTimelinePart *parent = qdb_history_parent(&history);
+
+	CHECK(history.nparts == 3 && qdb_history_find(&history, 3) == NULL);
+	CHECK(parent->timeline == 2 && parent->begin == 0x3000100 && parent->end == 0x100000050);
+	CHECK(qdb_history_tip(&history)->begin == 0x100000050 && qdb_history_tip(&history)->end == UINT64_MAX);
+	history = qdb_granted_history(&granted, 9, parts);
+	CHECK(qdb_history_parent(&history) == NULL && qdb_history_tip(&history)->timeline == 9);
+}
+
 static const Test tests[] = {
+	TEST(lines_are_parsed_as_in_recovery),
+	TEST(each_segment_has_its_files),
+	TEST(an_abandoned_timeline_has_no_bytes),
+	TEST(the_grants_give_a_history),
 	TEST(copies_of_wal_are_found_by_the_grants),
 	TEST(histories_are_compared_with_the_grants),
 	TEST(every_flip_and_truncation_is_found),

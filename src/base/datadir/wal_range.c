@@ -9,9 +9,9 @@
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "storage/fd.h"
 
 #include "base/datadir/datadir.h"
+#include "base/datadir/listing.h"
 
 static int
 compare_descending(const void *a, const void *b)
@@ -26,26 +26,24 @@ XLogRecPtr
 qdb_wal_reaches_back_to(XLogRecPtr lsn)
 {
 	XLogSegNo	first = lsn / wal_segment_size + 1;
-	DIR		   *dir = AllocateDir(XLOGDIR);
-	struct dirent *entry;
+	QdbListing	dir = {XLOGDIR};
 	Size		capacity = 256;
 	Size		n = 0;
 	XLogSegNo  *segments = palloc(capacity * sizeof(XLogSegNo));
 
-	while ((entry = ReadDir(dir, XLOGDIR)) != NULL)
+	while (qdb_next_name(&dir))
 	{
 		TimeLineID	timeline;
 
-		if (!IsXLogFileName(entry->d_name))
+		if (!IsXLogFileName(dir.name))
 			continue;
 		if (n == capacity)
 		{
 			capacity *= 2;
 			segments = repalloc(segments, capacity * sizeof(XLogSegNo));
 		}
-		XLogFromFileName(entry->d_name, &timeline, &segments[n++], wal_segment_size);
+		XLogFromFileName(dir.name, &timeline, &segments[n++], wal_segment_size);
 	}
-	FreeDir(dir);
 
 	qsort(segments, n, sizeof(XLogSegNo), compare_descending);
 	for (Size i = 0; i < n; i++)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * history.c
- *		Check the text of a timeline history file against the grants.
+ *		Timeline histories: which timeline and file has a byte, and whether a file agrees with the grants.
  *
  * The file has a line for each ancestor.  It can also have lines for abandoned timelines that recovery was following
  * at a promotion.  Those contain no WAL of this history.
@@ -14,6 +14,99 @@
 #include <string.h>
 
 #include "core/election/steps.h"
+
+/* ---- timelines and their files ---- */
+
+QdbHistory
+qdb_sole_timeline(uint32_t timeline, QdbTimelinePart *part)
+{
+	*part = (QdbTimelinePart) {timeline, 0, UINT64_MAX};
+	return (QdbHistory) {.parts = part,.nparts = 1};
+}
+
+QdbHistory
+qdb_granted_history(const QdbState *state, uint32_t timeline, QdbTimelinePart parts[QDB_MAX_GRANTS + 1])
+{
+	QdbHistory	history = qdb_sole_timeline(timeline, &parts[QDB_MAX_GRANTS]);
+	const QdbGrant *grant;
+
+	while (qdb_grant_has_parent(grant = qdb_grant_of_timeline(state, history.parts->timeline)))
+	{
+		history.parts->begin = grant->fork;
+		*--history.parts = (QdbTimelinePart) {grant->parent_timeline, 0, grant->fork};
+		history.nparts++;
+	}
+	return history;
+}
+
+const QdbTimelinePart *
+qdb_history_tip(const QdbHistory *history)
+{
+	return history->nparts > 0 ? &history->parts[history->nparts - 1] : NULL;
+}
+
+const QdbTimelinePart *
+qdb_history_parent(const QdbHistory *history)
+{
+	return history->nparts > 1 ? &history->parts[history->nparts - 2] : NULL;
+}
+
+const QdbTimelinePart *
+qdb_history_find(const QdbHistory *history, uint32_t timeline)
+{
+	return qdb_history_from(history, timeline).parts;
+}
+
+QdbHistory
+qdb_history_from(const QdbHistory *history, uint32_t timeline)
+{
+	for (int i = history->nparts - 1; i >= 0; i--)
+	{
+		if (history->parts[i].timeline == timeline)
+			return (QdbHistory) {.parts = &history->parts[i],.nparts = history->nparts - i};
+	}
+	return (QdbHistory) {0};
+}
+
+/* The oldest timeline also gets what precedes it, as in the result of qdb_history_from(). */
+const QdbTimelinePart *
+qdb_timeline_at(const QdbHistory *history, uint64_t position)
+{
+	int			i = history->nparts - 1;
+
+	while (i > 0 && history->parts[i].begin > position)
+		i--;
+	return &history->parts[i];
+}
+
+/* Unlike recovery, this lists no file past the end of its timeline, where it has diverged or recycled WAL. */
+const QdbTimelinePart *
+qdb_segment_holder(const QdbHistory *history, uint64_t position, uint32_t segment_size, const QdbTimelinePart *after)
+{
+	uint64_t	start = position - position % segment_size;
+	QdbHistory	older = {.parts = history->parts,.nparts = after ? (int) (after - history->parts) : history->nparts};
+	const QdbTimelinePart *part = older.nparts > 0 ? qdb_timeline_at(&older, start + segment_size - 1) : NULL;
+
+	return part != NULL && part->end >= start ? part : NULL;
+}
+
+/* ---- the text of a file ---- */
+
+QdbHistoryLine
+qdb_parse_history_line(const char *line, uint32_t *timeline, uint64_t *end, int *used)
+{
+	char		first;
+	unsigned	high;
+	unsigned	low;
+	int			ignored;
+
+	if (sscanf(line, " %c", &first) != 1 || first == '#')
+		return QDB_LINE_COMMENT;
+	if (sscanf(line, "%u %X/%X%n", timeline, &high, &low, used != NULL ? used : &ignored) != 3)
+		return QDB_LINE_MALFORMED;
+	*end = (uint64_t) high << 32 | low;
+	return QDB_LINE_ENTRY;
+}
 
 /* Reads the entries from the last to the first. */
 typedef struct Cursor
@@ -33,10 +126,9 @@ previous_entry(Cursor *cursor)
 	{
 		size_t		end = cursor->offset--;
 		char		line[96] = "";
-		char		first;
-		unsigned	timeline;
-		unsigned	high;
-		unsigned	low;
+		QdbHistoryLine kind;
+		uint32_t	timeline;
+		uint64_t	switch_point;
 		int			used = 0;
 
 		while (cursor->offset > 0 && cursor->text[cursor->offset - 1] != '\n')
@@ -44,16 +136,18 @@ previous_entry(Cursor *cursor)
 		if (end - cursor->offset >= sizeof(line))
 			end = cursor->offset + sizeof(line) - 1;
 		memcpy(line, cursor->text + cursor->offset, end - cursor->offset);
-		if (line[0] != '\0' && (sscanf(line, " %c", &first) != 1 || first == '#'))
+		kind = qdb_parse_history_line(line, &timeline, &switch_point, &used);
+
+		/* Recovery takes a line of zeros for a blank one, but it is damage. */
+		if (kind == QDB_LINE_COMMENT && line[0] != '\0')
 			continue;
-		if (sscanf(line, "%u %X/%X%n", &timeline, &high, &low, &used) != 3 ||
-			timeline == 0 || timeline >= cursor->timeline)
+		if (kind != QDB_LINE_ENTRY || timeline == 0 || timeline >= cursor->timeline)
 		{
 			cursor->malformed = true;
 			return false;
 		}
 		cursor->timeline = timeline;
-		cursor->end = (uint64_t) high << 32 | low;
+		cursor->end = switch_point;
 		cursor->usual_reason = strcmp(line + used, "\t" QDB_HISTORY_REASON "\n") == 0;
 		return true;
 	}
@@ -134,15 +228,11 @@ uint32_t
 qdb_timeline_with_copy(const QdbState *state, uint32_t last, uint32_t timeline, uint64_t position,
 					   uint32_t segment_size, uint64_t *end)
 {
-	const QdbGrant *grant = qdb_grant_of_timeline(state, last);
+	QdbTimelinePart parts[QDB_MAX_GRANTS + 1];
+	QdbHistory	history = qdb_granted_history(state, last, parts);
 
-	if (!qdb_history_limit(state, grant, timeline, end) || position >= *end)
+	if (!qdb_history_limit(state, qdb_grant_of_timeline(state, last), timeline, end) || position >= *end)
 		return timeline;
-	while (grant != NULL && grant->timeline > timeline)
-	{
-		if (grant->fork / segment_size <= position / segment_size)
-			return grant->timeline;
-		grant = qdb_grant_of_timeline(state, grant->parent_timeline);
-	}
-	return timeline;
+	history = qdb_history_from(&history, timeline);
+	return qdb_segment_holder(&history, position, segment_size, NULL)->timeline;
 }

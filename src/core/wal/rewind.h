@@ -11,13 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A timeline in a history, oldest first; the newest one has no end. */
-typedef struct QdbTimelinePart
-{
-	uint32_t	timeline;
-	uint64_t	begin;			/* LSN; 0 on the first */
-	uint64_t	end;			/* UINT64_MAX on the newest */
-} QdbTimelinePart;
+#include "core/wal/history.h"
 
 /*
  * Where two histories leave each other: the end of what they have in common, and the

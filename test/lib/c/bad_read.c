@@ -1,6 +1,8 @@
 /*
  * bad_read.c
  *		For LD_PRELOAD: while the file QDB_READ_ARMED exists, the coordinator gets EIO when it reads WAL.
+ *
+ * Only the first sector of each page is readable.  A read that begins there is short, and only the next one fails.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -11,6 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define SECTOR	512
+#define PAGE	8192
 
 static int
 is_coordinator(void)
@@ -40,8 +45,12 @@ pread(int fd, void *buffer, size_t length, off_t offset)
 
 	if (armed != NULL && access(armed, F_OK) == 0 && is_wal(fd) && is_coordinator())
 	{
-		errno = EIO;
-		return -1;
+		if (offset % PAGE != 0)
+		{
+			errno = EIO;
+			return -1;
+		}
+		length = length < SECTOR ? length : SECTOR;
 	}
 	return ((ssize_t (*) (int, void *, size_t, off_t)) dlsym(RTLD_NEXT, "pread")) (fd, buffer, length, offset);
 }
