@@ -108,13 +108,14 @@ scan_within(const QdbState *state, TimeLineID timeline, XLogRecPtr start,
 		/* An epoch record is never stale, and the segment before its timeline may have been removed. */
 		if (end == start && !wanted && !is_predecessor(state, timeline, record->previous, start))
 			break;
+		if (wanted)
+			*found = qdb_scan_begins_epoch(&scan, wanted);
+		if (scan.check.error != NULL)
+			break;
 		end = scan.check.end;
 		*budget -= record->length;
-		if (wanted && qdb_scan_begins_epoch(&scan, wanted))
-		{
-			*found = true;
+		if (wanted && *found)
 			break;
-		}
 	}
 	end_scan(&scan);
 	return end;

@@ -114,7 +114,11 @@ qdb_scan_begins_epoch(QdbRecordScan *scan, const QdbGrant *grant)
 		return false;
 	reader = qdb_wal_reader(&scan->path);
 	XLogBeginRead(reader, scan->check.last);
-	begins = XLogReadRecord(reader, &message) != NULL && qdb_begins_epoch(reader, grant);
+
+	/* This reader also compares the timelines of the segment's first page and the record's. */
+	if (XLogReadRecord(reader, &message) == NULL)
+		scan->check.error = "recovery could not read the record";
+	begins = scan->check.error == NULL && qdb_begins_epoch(reader, grant);
 	XLogReaderFree(reader);		/* the file stays open for the scan */
 	return begins;
 }

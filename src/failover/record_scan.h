@@ -37,7 +37,7 @@ extern bool qdb_seek_record(QdbRecordScan *scan, const QdbState *state, TimeLine
 /* Returns false at an invalid record, and after a read error. */
 extern bool qdb_next_record(QdbRecordScan *scan);
 
-/* Is the current record the grant's epoch record? */
+/* Is the current record the grant's epoch record?  Sets check.error if it turns out to be invalid or unreadable. */
 extern bool qdb_scan_begins_epoch(QdbRecordScan *scan, const QdbGrant *grant);
 
 /* Closes the file.  The public fields stay valid. */

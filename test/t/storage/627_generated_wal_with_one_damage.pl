@@ -32,6 +32,10 @@ for my $operation (qw(report report_without_floor start trim promotion rewind))
 	$walgen->no_violations("$operation is correct or refused", grep { $_->{operation} eq $operation } @cases);
 }
 
+# Here a damaged page before the switch point can make PostgreSQL's reader refuse an epoch record that is valid.
+$walgen->no_violations('no damage hides an epoch record',
+	$walgen->run(layouts => [35], operation => 'report', quota => 'infinity'));
+
 for (
 	[ 'floor', 'report', 'the report is false', 'a node without a floor' ],
 	[ 'sync', 'report', 'reported WAL is not durable', 'a report without fsync' ],
