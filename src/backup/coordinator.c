@@ -24,7 +24,6 @@
 #include "base/job.h"
 #include "base/settings/limit_change.h"
 #include "cluster/peers/peers.h"
-#include "core/state/facts.h"
 
 char	   *qdb_backup_command = NULL;
 int			qdb_backup_interval_s = SECS_PER_DAY;

@@ -13,7 +13,6 @@
 
 #include <string.h>
 
-#include "core/state/facts.h"
 #include "core/state/state_internal.h"
 
 #define MINUTE_US	(INT64_C(60) * 1000 * 1000)

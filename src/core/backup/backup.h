@@ -8,7 +8,7 @@
 #ifndef QDB_CORE_BACKUP_BACKUP_H
 #define QDB_CORE_BACKUP_BACKUP_H
 
-#include "core/state/typed_command.h"
+#include "core/state/facts.h"
 
 #define QDB_BACKUP_FIRST_RETRY_US	(INT64_C(2) * 1000 * 1000)
 #define QDB_BACKUP_LAST_RETRY_US	(INT64_C(15) * 60 * 1000 * 1000)
@@ -22,8 +22,6 @@ extern bool qdb_backup_is_due(const QdbBackups *backups, int64_t interval_us, in
 /* The same for a schedule that is tied to a time of day, in microseconds after midnight UTC. */
 extern bool qdb_timed_backup_is_due(const QdbBackups *backups, int64_t interval_us, int64_t time_of_day_us,
 									int64_t now_us);
-
-#define QDB_BACKUP_NEEDED_EVENT		"backup_needed"
 
 /* Has the archive needed a new backup, and none has succeeded since? */
 extern bool qdb_backup_is_owed(const QdbState *state);

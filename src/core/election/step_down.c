@@ -17,8 +17,6 @@
 #define MAX_DOUBLINGS	6
 #define SERIES_GAP		(2 * FIRST_DELAY << MAX_DOUBLINGS)
 
-_Static_assert(QDB_NTROUBLES == QDB_MAX_TROUBLES, "a new trouble needs a place in snapshots");
-
 /* Would this voter acknowledge the commits of another primary? */
 static bool
 would_acknowledge(const QdbPeerView *peer, const QdbPeerFitness *fitness, QdbTrouble trouble, uint64_t quorum)

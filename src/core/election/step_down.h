@@ -13,18 +13,7 @@
 #define QDB_CORE_STEP_DOWN_H
 
 #include "core/election/failover.h"
-
-/* The numbers are stored. */
-typedef enum QdbTrouble
-{
-	QDB_TROUBLE_WAL,
-	QDB_TROUBLE_POSTMASTER,
-	QDB_TROUBLE_STORAGE,
-	QDB_TROUBLE_LOGINS,
-	QDB_TROUBLE_COMMITS,
-	QDB_TROUBLE_PACKET_LOSS,
-	QDB_NTROUBLES
-} QdbTrouble;
+#include "core/state/facts.h"
 
 /* The reason for a step-down begins with these words (core/state/facts_of_journal.c). */
 #define QDB_STORAGE_WHY		"storage is failing"

@@ -15,6 +15,7 @@
 #ifndef QDB_CORE_REGION_SUCCESSION_H
 #define QDB_CORE_REGION_SUCCESSION_H
 
+#include "core/state/facts.h"
 #include "core/wire/join.h"
 
 /* ---- the survey ---- */
@@ -143,8 +144,6 @@ typedef struct QdbSuccession
 	uint32_t	npending;
 	QdbFormerMember pending[QDB_MAX_MEMBERS];
 } QdbSuccession;
-
-#define QDB_SUPERSEDED_EVENT	"superseded"
 
 typedef enum QdbOffer
 {

@@ -3,18 +3,14 @@
  * history.h
  *		What the replicated state says about the sleeps of a cluster.
  *
- * The router member adds these events as plain notes, and QdbFacts keeps what follows from them.
+ * The router member adds their events as plain notes, and QdbFacts keeps what follows from them.
  *
  *-------------------------------------------------------------------------
  */
 #ifndef QDB_CORE_SLEEP_HISTORY_H
 #define QDB_CORE_SLEEP_HISTORY_H
 
-#include "core/state/state.h"
-
-#define QDB_SLEPT_EVENT			"slept"
-#define QDB_WOKE_EVENT			"woke"
-#define QDB_WAKE_FAILED_EVENT	"wake_failed"
+#include "core/state/facts.h"
 
 /* From this cluster level on, the election of an ordinary wake adds no entries. */
 #define QDB_QUIET_WAKE_LEVEL	5

@@ -7,11 +7,6 @@
  */
 #include "core/state/facts.h"
 
-#include "core/backup/backup.h"
-#include "core/region/succession.h"
-#include "core/sleep/history.h"
-#include "core/state/state_internal.h"
-
 static bool
 is_event(const QdbJournalEntry *entry, const char *event)
 {

@@ -19,6 +19,27 @@
 
 #define QDB_FACTS_LEVEL		7
 
+/* Notes that are facts. */
+#define QDB_BACKUP_NEEDED_EVENT	"backup_needed"
+#define QDB_SUPERSEDED_EVENT	"superseded"
+#define QDB_SLEPT_EVENT			"slept"
+#define QDB_WOKE_EVENT			"woke"
+#define QDB_WAKE_FAILED_EVENT	"wake_failed"
+
+/* Why a primary steps down (core/election/step_down.h).  The numbers are stored. */
+typedef enum QdbTrouble
+{
+	QDB_TROUBLE_WAL,
+	QDB_TROUBLE_POSTMASTER,
+	QDB_TROUBLE_STORAGE,
+	QDB_TROUBLE_LOGINS,
+	QDB_TROUBLE_COMMITS,
+	QDB_TROUBLE_PACKET_LOSS,
+	QDB_NTROUBLES
+} QdbTrouble;
+
+_Static_assert(QDB_NTROUBLES == QDB_MAX_TROUBLES, "a new trouble needs a place in snapshots");
+
 /* UPGRADE_FREEZE is applied as a RELEASE too, so these fields must mean nothing else there. */
 #define QDB_RELEASE_FIELDS(FIELD) \
 	FIELD(carried, report.last_timeline) /* sessions that move with LISTEN or advisory locks */ \

@@ -12,8 +12,6 @@
 
 #include <stdio.h>
 
-#include "core/election/step_down.h"
-
 static const char *const first_words[] = {
 	[QDB_TROUBLE_WAL] = "WAL writes",
 	[QDB_TROUBLE_POSTMASTER] = "the postmaster",
