@@ -16,9 +16,6 @@
 #include "base/base.h"
 #include "wal/segments.h"
 
-/* Receivers search a refusal for this text. */
-#define QDB_WAL_IS_DAMAGED		"is damaged on the sender"
-
 typedef struct QdbWalJob
 {
 	TimeLineID	timeline;		/* whose history is followed */

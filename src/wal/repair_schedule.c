@@ -374,7 +374,7 @@ show_unrepaired(const QdbState *state, int64 now)
 	SpinLockRelease(&qdb_shared->mutex);
 	if (blocked.epoch != 0 && blocked.epoch == qdb_shared->target.epoch && !qdb_shared->target.donor)
 	{
-		snprintf(why, sizeof(why), "WAL after %X/%X " QDB_WAL_IS_DAMAGED, LSN_FORMAT_ARGS(blocked.position));
+		snprintf(why, sizeof(why), "WAL after %X/%X is damaged on the sender", LSN_FORMAT_ARGS(blocked.position));
 		if (!others_are_majority(state) ||
 			(qdb_shared->target.quorum <= blocked.position && primary_is_replaceable(state)))
 			needed_us = now;

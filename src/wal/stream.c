@@ -75,17 +75,17 @@ qdb_stream_close(QdbStream *stream, const char *why)
 	stream->walsnd = -1;
 }
 
-void
-qdb_stream_refuse(QdbStream *stream, bool retry, const char *fmt,...)
+static void
+send_refusal(QdbStream *stream, bool retry, const QdbRefusal *why)
 {
 	QdbStreamRefusal refusal = {.retry = retry};
 	uint8		buf[QDB_REASON_SIZE + 16];
 	uint32		len = sizeof(buf);
-	va_list		args;
 
-	va_start(args, fmt);
-	vsnprintf(refusal.text, sizeof(refusal.text), fmt, args);
-	va_end(args);
+	strlcpy(refusal.text, why->text, sizeof(refusal.text));
+	/* The level only grows, so this needs no lock. */
+	if (qdb_shared->state.level >= QDB_STREAM_CODE_LEVEL)
+		refusal.code = why->code;
 	if (stream->member != 0 || !retry)
 		ereport(LOG,
 				(errmsg("[replication] Refused %s: %s",
@@ -103,6 +103,18 @@ qdb_stream_refuse(QdbStream *stream, bool retry, const char *fmt,...)
 	stream->streaming = false;
 	stream->closing = true;
 	stream->closing_us = qdb_now_us();
+}
+
+void
+qdb_stream_refuse(QdbStream *stream, bool retry, const char *fmt,...)
+{
+	QdbRefusal	why = {.code = QDB_REFUSED_NO_CODE};
+	va_list		args;
+
+	va_start(args, fmt);
+	vsnprintf(why.text, sizeof(why.text), fmt, args);
+	va_end(args);
+	send_refusal(stream, retry, &why);
 }
 
 /* Who it is, against the replicated state; false: refused. */
@@ -467,7 +479,7 @@ handle_reply(QdbStream *stream, const QdbFrame *frame)
 static void
 handle_damaged(QdbStream *stream, const QdbFrame *frame)
 {
-	char		why[QDB_REASON_SIZE] = "invalid report of damaged WAL";
+	QdbRefusal	why = {.text = "invalid report of damaged WAL"};
 	uint32		timeline;
 	uint64		lsn;
 
@@ -475,9 +487,9 @@ handle_damaged(QdbStream *stream, const QdbFrame *frame)
 		lsn != InvalidXLogRecPtr && lsn < stream->sent)
 	{
 		qdb_forget_frames();
-		qdb_suspect_sent_wal(lsn, why);
+		qdb_suspect_sent_wal(lsn, &why);
 	}
-	qdb_stream_refuse(stream, true, "%s", why);
+	send_refusal(stream, true, &why);
 }
 
 void
@@ -530,7 +542,7 @@ static bool
 next_frame(QdbStream *stream)
 {
 	XLogRecPtr	upto = stream->takes_unflushed ? qdb_seat.written : qdb_seat.flush; /* I4 */
-	char		why[QDB_REASON_SIZE] = "";
+	QdbRefusal	why;
 
 	if (!stream->streaming)
 		return false;
@@ -542,7 +554,7 @@ next_frame(QdbStream *stream)
 			end_timeline(stream);
 		return false;
 	}
-	stream->frame = qdb_get_wal_frame(stream->timeline, stream->sent, upto, why);
+	stream->frame = qdb_get_wal_frame(stream->timeline, stream->sent, upto, &why);
 	if (stream->frame == NULL && qdb_seat.relay)
 	{
 		/* The holder keeps WAL for all, this node need not have it. */
@@ -551,7 +563,7 @@ next_frame(QdbStream *stream)
 	}
 	if (stream->frame == NULL)
 	{
-		qdb_stream_refuse(stream, false, "%s", why);
+		send_refusal(stream, false, &why);
 		return false;
 	}
 	stream->frame->refs++;

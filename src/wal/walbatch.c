@@ -203,7 +203,7 @@ find_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto)
 
 /* What is not flushed yet has been checked, and comes from where that was done (I4). */
 static bool
-read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *why)
+read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, QdbRefusal *why)
 {
 	size_t		flushed = count;
 
@@ -214,7 +214,7 @@ read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *w
 }
 
 QdbSharedFrame *
-qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, char *why)
+qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, QdbRefusal *why)
 {
 	XLogRecPtr	end = Min(upto, start - start % CHUNK_BYTES + CHUNK_BYTES);
 	QdbSharedFrame *frame = find_frame(timeline, start, upto);
@@ -224,7 +224,7 @@ qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, char *
 		return frame;
 	if (!prepare_buffers())
 	{
-		strlcpy(why, "out of memory", QDB_REASON_SIZE);
+		qdb_set_refusal(why, QDB_REFUSED_NO_CODE, "out of memory");
 		return NULL;
 	}
 	p = put_u32(plain + PLAIN_OFFSET, WAL_HEADER_BYTES + (uint32) (end - start));
@@ -237,7 +237,7 @@ qdb_get_wal_frame(TimeLineID timeline, XLogRecPtr start, XLogRecPtr upto, char *
 	p += end - start;
 	frame = keep_frame(timeline, start, end, p - plain - PLAIN_OFFSET);
 	if (frame == NULL)
-		strlcpy(why, "out of memory", QDB_REASON_SIZE);
+		qdb_set_refusal(why, QDB_REFUSED_NO_CODE, "out of memory");
 	return frame;
 }
 

@@ -45,38 +45,41 @@ switch_timeline(TimeLineID timeline)
 }
 
 void
-qdb_suspect_sent_wal(XLogRecPtr position, char *why)
+qdb_suspect_sent_wal(XLogRecPtr position, QdbRefusal *why)
 {
 	qdb_close_wal_file(&path);
 	if (!qdb_suspect_wal(position, position + QDB_WAL_CHUNK_BYTES))
-		snprintf(why, QDB_REASON_SIZE, "the last valid copy of WAL at %X/%X has been removed; re-clone this node",
-				 LSN_FORMAT_ARGS(position));
+		qdb_set_refusal(why, QDB_REFUSED_WAL_REMOVED,
+						"the last valid copy of WAL at %X/%X has been removed; re-clone this node",
+						LSN_FORMAT_ARGS(position));
 	else
-		snprintf(why, QDB_REASON_SIZE, "WAL after %X/%X " QDB_WAL_IS_DAMAGED ", which is repairing it",
-				 LSN_FORMAT_ARGS(position));
+		qdb_set_refusal(why, QDB_REFUSED_WAL_DAMAGED,
+						"WAL after %X/%X is damaged on the sender, which is repairing it", LSN_FORMAT_ARGS(position));
 }
 
 /*
  * Explains a read from "start" that has stopped at "reached".  If it returned all bytes, their file was recycled.
  *
- * Do not reword the messages about removed WAL: standbys of every release search for them (cluster/replicas/clone.c).
+ * Do not reword the messages in this file: members of 0.5.0 search them (core/wire/refusal.h).
  */
 static pg_noinline void
-explain_failure(QdbWalRead result, XLogRecPtr start, XLogRecPtr reached, char *why)
+explain_failure(QdbWalRead result, XLogRecPtr start, XLogRecPtr reached, QdbRefusal *why)
 {
 	const QdbHistory *history = served_history();
 	char		name[MAXFNAMELEN];
 
 	XLogFileName(name, result == QDB_WAL_END ? wanted : path.timeline, reached / wal_segment_size, wal_segment_size);
 	if (result == QDB_WAL_BYTES)
-		snprintf(why, QDB_REASON_SIZE, "WAL at %X/%X has been removed; re-clone this node", LSN_FORMAT_ARGS(start));
+		qdb_set_refusal(why, QDB_REFUSED_WAL_REMOVED, "WAL at %X/%X has been removed; re-clone this node",
+						LSN_FORMAT_ARGS(start));
 	else if (path.fd >= 0)
-		snprintf(why, QDB_REASON_SIZE, "could not read WAL at %X/%X: %s", LSN_FORMAT_ARGS(reached),
-				 result == QDB_WAL_END ? "unexpected end of file" : strerror(path.read_error));
+		qdb_set_refusal(why, QDB_REFUSED_DATA_DAMAGED, "could not read WAL at %X/%X: %s", LSN_FORMAT_ARGS(reached),
+						result == QDB_WAL_END ? "unexpected end of file" : strerror(path.read_error));
 	else if (result == QDB_WAL_END)
-		snprintf(why, QDB_REASON_SIZE, "WAL segment %s has been removed; re-clone this node", name);
+		qdb_set_refusal(why, QDB_REFUSED_WAL_REMOVED, "WAL segment %s has been removed; re-clone this node", name);
 	else
-		snprintf(why, QDB_REASON_SIZE, "could not open file \"" XLOGDIR "/%s\": %s", name, strerror(path.read_error));
+		qdb_set_refusal(why, QDB_REFUSED_DATA_DAMAGED, "could not open file \"" XLOGDIR "/%s\": %s", name,
+						strerror(path.read_error));
 	qdb_close_wal_file(&path);
 	if (history->nparts > 0 && start < (qdb_seat.epoch != 0 ? qdb_seat.flush : qdb_store_flush()) &&
 		start / wal_segment_size > XLogGetLastRemovedSegno() && !qdb_segment_was_removed(history, start))
@@ -84,7 +87,7 @@ explain_failure(QdbWalRead result, XLogRecPtr start, XLogRecPtr reached, char *w
 }
 
 bool
-qdb_read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, char *why)
+qdb_read_wal(TimeLineID timeline, XLogRecPtr start, char *buf, size_t count, QdbRefusal *why)
 {
 	QdbWalRead	result;
 	size_t		done;

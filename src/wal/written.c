@@ -68,12 +68,12 @@ static bool
 read_page(XLogRecPtr at)
 {
 	XLogRecPtr	upto = at - at % XLOG_BLCKSZ + XLOG_BLCKSZ;
-	char		why[QDB_REASON_SIZE];
+	QdbRefusal	why;
 
 	if (upto <= known.read)
 		return true;
 	if (upto > known.base + WINDOW_BYTES ||
-		!qdb_read_wal(known.timeline, known.read, known.bytes + (known.read - known.base), upto - known.read, why))
+		!qdb_read_wal(known.timeline, known.read, known.bytes + (known.read - known.base), upto - known.read, &why))
 		return false;
 	known.read = upto;
 	return true;
@@ -323,13 +323,11 @@ qdb_written_tick(void)
 }
 
 bool
-qdb_copy_written(XLogRecPtr start, char *buf, size_t count, char *why)
+qdb_copy_written(XLogRecPtr start, char *buf, size_t count, QdbRefusal *why)
 {
 	if (known.timeline != qdb_seat.timeline || start < known.base || start + count > known.end)
-	{
-		snprintf(why, QDB_REASON_SIZE, "WAL at %X/%X has not been flushed yet", LSN_FORMAT_ARGS(start));
-		return false;
-	}
+		return qdb_set_refusal(why, QDB_REFUSED_NO_CODE, "WAL at %X/%X has not been flushed yet",
+							   LSN_FORMAT_ARGS(start));
 	memcpy(buf, known.bytes + (start - known.base), count);
 	return true;
 }
