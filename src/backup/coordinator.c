@@ -97,9 +97,10 @@ look_for_need(void)
 static bool
 is_needed(const QdbBackups *backups)
 {
+	bool		owed = qdb_backup_is_owed(qdb_co.state);
+
 	return qdb_backup_interval_s > 0 &&
-		(needed ||
-		 (qdb_backup_is_owed(qdb_co.state) && backups->failures == 0 && last_success.run <= qdb_co.state->backups.runs));
+		(needed || (owed && backups->failures == 0 && last_success.run <= qdb_co.state->backups.runs));
 }
 
 /* Between the reload that sets up backups and the restart that turns on archiving, the first one would fail. */

@@ -284,7 +284,8 @@ refusal_hint(QdbRefusalCode code)
 	if (code == QDB_REFUSED_LOW_LIMIT)
 		return "Increase the parameter on this server, and restart it.";
 	if (code == QDB_REFUSED_CLUSTER_FULL)
-		return "A cluster can have at most " CppAsString2(QDB_MAX_MEMBERS) " members, including witnesses and router members. Remove one with quantadb_remove().";
+		return psprintf("A cluster can have at most %d members, including witnesses and router members. Remove one with quantadb_remove().",
+						QDB_MAX_MEMBERS);
 	/* With quantadb.voters, the server makes its own tokens. */
 	if (code == QDB_REFUSED_BAD_TOKEN && qdb_listed_voters()->n == 0)
 		return "A join token can be used only once, and only until it expires. Create a new one with quantadb_join_token().";
