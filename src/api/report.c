@@ -24,13 +24,12 @@ PG_FUNCTION_INFO_V1(qdb_sql_report);
 
 typedef struct Part
 {
-	const char *path;			/* to fetch next, or NULL */
 	const char *report;			/* or NULL */
 	const char *missing;		/* why it is absent or incomplete, or NULL */
 } Part;
 
 static CURL *
-prepare_request(const QdbMember *member, const char *path, QdbTokenText *trust, long timeout_ms)
+prepare_request(const QdbMember *member, QdbTokenText *trust, long timeout_ms)
 {
 	const char *protocol = qdb_plaintext() ? "http" : "https";
 	bool		external = qdb_company_certificates();
@@ -38,7 +37,7 @@ prepare_request(const QdbMember *member, const char *path, QdbTokenText *trust, 
 	CURL	   *curl;
 
 	qdb_write_address(member->host, member->http_port, address);
-	curl = qdb_create_transfer(psprintf("%s://%s%s", protocol, address, path), protocol, timeout_ms, timeout_ms);
+	curl = qdb_create_transfer(psprintf("%s://%s/report", protocol, address), protocol, timeout_ms, timeout_ms);
 	if (curl == NULL)
 		return NULL;
 	qdb_curl.easy_setopt(curl, CURLOPT_PROXY, "");
@@ -54,21 +53,15 @@ prepare_request(const QdbMember *member, const char *path, QdbTokenText *trust, 
 	return curl;
 }
 
-/* Releases before 0.5.0 have no report, but their /node has the versions, and no free text. */
 static void
 take_response(Part *part, CURLcode code, long http_status, const char *body)
 {
-	bool		is_first = part->missing == NULL;
-
-	part->path = NULL;
-	if (code == CURLE_OK && http_status == 200)
-		part->report = body;
-	else if (is_first && code != CURLE_OK)
+	if (code != CURLE_OK)
 		part->missing = psprintf("could not reach the node's HTTP port: %s", qdb_curl.easy_strerror(code));
-	else if (is_first && http_status != 404)
+	else if (http_status != 200)
 		part->missing = psprintf("the node answered with HTTP status %ld", http_status);
-	else if (is_first)
-		*part = (Part) {.path = "/node",.missing = "the node runs a release before 0.5.0"};
+	else
+		part->report = body;
 }
 
 static void
@@ -85,9 +78,7 @@ fetch_parts(const QdbState *state, Part *parts, long timeout_ms)
 	(void) qdb_authority_hash(trust.ca_hash);
 	for (uint32 i = 0; i < state->nmembers; i++)
 	{
-		if (parts[i].path == NULL)
-			continue;
-		handles[n] = prepare_request(&state->members[i], parts[i].path, &trust, timeout_ms);
+		handles[n] = prepare_request(&state->members[i], &trust, timeout_ms);
 		if (handles[n] == NULL)
 		{
 			take_response(&parts[i], CURLE_OUT_OF_MEMORY, 0, NULL);
@@ -126,10 +117,8 @@ qdb_sql_report(PG_FUNCTION_ARGS)
 	status = qdb_collect_status();
 	no_curl = qdb_load_curl(LOG) != NULL ? "could not load libcurl" : NULL;
 	for (uint32 i = 0; i < status->state->nmembers; i++)
-		parts[i] = (Part) {.path = no_curl == NULL ? "/report" : NULL,.missing = no_curl};
-
-	/* The second round is for members of earlier releases. */
-	for (int round = 0; round < 2; round++)
+		parts[i] = (Part) {.missing = no_curl};
+	if (no_curl == NULL)
 		fetch_parts(status->state, parts, (long) timeout_ms);
 	for (uint32 i = 0; i < status->state->nmembers; i++)
 	{

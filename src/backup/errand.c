@@ -26,11 +26,10 @@ static int64 asked_us;
 void
 qdb_send_errand(uint64 member, const QdbErrand *errand)
 {
-	const QdbPeer *peer = qdb_mesh_peer(member);
 	uint8		buf[QDB_ERRAND_BYTES];
 	uint32		length = sizeof(buf);
 
-	if (peer != NULL && qdb_peer_tells_time(peer) && qdb_errand_encode(errand, buf, &length))
+	if (qdb_errand_encode(errand, buf, &length))
 		(void) qdb_mesh_send(member, QDB_FRAME_VERIFY, buf, length);
 }
 

@@ -92,7 +92,7 @@ is_ready(uint64 member)
 {
 	const QdbPeer *peer = qdb_mesh_peer(member);
 
-	return peer != NULL && qdb_peer_connected(peer) && qdb_peer_tells_time(peer) && strcmp(peer->state, "replica") == 0;
+	return qdb_peer_connected(peer) && peer->level != 0 && strcmp(peer->state, "replica") == 0;
 }
 
 static bool

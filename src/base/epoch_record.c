@@ -12,7 +12,7 @@
  * not know: a plain standby, or a restored backup, though no table is USING quantadb.  So
  * the epoch record is one of core's logical messages, which every server replays.  Nobody
  * else can write one without a database.  0.1.0 had a record of our own resource manager: that
- * form is read for ever, and written while a member of 0.1.0 has to read it.
+ * form is read for ever.
  *
  *-------------------------------------------------------------------------
  */
@@ -140,8 +140,8 @@ qdb_register_rmgr(const QdbTableRecords *records)
 }
 
 /* No critical section: no page goes with it, so an error may stay an error. */
-static XLogRecPtr
-insert_message(const xl_qdb_epoch *record)
+XLogRecPtr
+qdb_write_epoch_record(const xl_qdb_epoch *record, XLogRecPtr *end)
 {
 	xl_logical_message header;
 
@@ -154,20 +154,7 @@ insert_message(const xl_qdb_epoch *record)
 	XLogRegisterData((char *) &header, SizeOfLogicalMessage);
 	XLogRegisterData((char *) PREFIX, sizeof(PREFIX));
 	XLogRegisterData(unconstify(char *, (const char *) record), sizeof(*record));
-	return XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
-}
-
-XLogRecPtr
-qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *end)
-{
-	if (old_format)
-	{
-		XLogBeginInsert();
-		XLogRegisterData(unconstify(char *, (const char *) record), sizeof(*record));
-		*end = XLogInsert(QDB_RMGR_ID, XLOG_QDB_EPOCH);
-	}
-	else
-		*end = insert_message(record);
+	*end = XLogInsert(RM_LOGICALMSG_ID, XLOG_LOGICAL_MESSAGE);
 	XLogFlush(*end);
 	return ProcLastRecPtr;
 }

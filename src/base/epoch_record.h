@@ -64,11 +64,8 @@ typedef struct QdbTableRecords
 
 extern void qdb_register_rmgr(const QdbTableRecords *records);
 
-/*
- * Writes and flushes the record.  Returns its start, and its end in *end.
- * old_format selects the format that members running 0.1.0 can read.
- */
-extern XLogRecPtr qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *end);
+/* Writes and flushes the record.  Returns its start, and its end in *end. */
+extern XLogRecPtr qdb_write_epoch_record(const xl_qdb_epoch *record, XLogRecPtr *end);
 
 /* Returns true if this is an epoch record, in either format. */
 extern bool qdb_read_epoch_record(struct XLogReaderState *record, xl_qdb_epoch *epoch);

@@ -23,6 +23,7 @@
 #include "core/election/witness.h"
 #include "core/problems/judge.h"
 #include "core/state/input.h"
+#include "core/state/level.h"
 
 /* The coordinator turns many times a second; one that stands still is stuck. */
 #define COORDINATOR_STUCK_US	(5 * INT64CONST(1000000))
@@ -233,7 +234,11 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 		strlcpy(node->state, "unknown", sizeof(node->state));
 	if (node->why_not[0] == '\0')
 	{
-		if (!node->connected)
+		const char *too_old = peer != NULL ? qdb_why_too_old(status->state, peer->level) : NULL;
+
+		if (too_old != NULL)
+			strlcpy(node->why_not, too_old, sizeof(node->why_not));
+		else if (!node->connected)
 			strlcpy(node->why_not, "is not connected", sizeof(node->why_not));
 		else if (member->role != QDB_ROLE_VOTER)
 			snprintf(node->why_not, sizeof(node->why_not), "is a %s, not a voter", node->role);

@@ -16,14 +16,12 @@
 #include "cluster/peers/peers.h"
 #include "core/bootstrap/voter_plan.h"
 #include "core/election/replace.h"
-#include "core/state/level.h"
 
 #define STEP_US				(50 * 1000)
 #define RETRY_US			(1000 * 1000)
 
 static bool pending = false;
 static int64 next_step_us = 0;
-static int64 next_level_us = 0;
 static QdbSwitchoverPace pace;
 
 /* Returns NULL if no list is in force.  Otherwise, the view is filled in. */
@@ -104,21 +102,6 @@ remove_absent(const QdbLeaderView *view, const QdbVoters *list)
 	return true;
 }
 
-/*
- * Raise the cluster version while all members are reachable.  When a
- * replacement needs it, several of them may be unable to report theirs.
- */
-static void
-prepare_for_replacements(void)
-{
-	QdbCommand	replacement = {.type = QDB_CMD_MEMBER_REPLACE};
-
-	if (qdb_co.now_us < next_level_us)
-		return;
-	next_level_us = qdb_co.now_us + RETRY_US;
-	(void) qdb_ask_level(qdb_command_level(&replacement));
-}
-
 void
 qdb_repair_tick(void)
 {
@@ -132,7 +115,6 @@ qdb_repair_tick(void)
 	list = list_in_force(&view);
 	if (list == NULL)
 		return;
-	prepare_for_replacements();
 	if (remove_absent(&view, list) || !qdb_follow_list(qdb_co.state, &view, list, &step))
 		return;
 	if (step.leader != 0)

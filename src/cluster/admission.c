@@ -36,19 +36,12 @@ qdb_refuse_overlap(int slot, QdbOperation operation)
 	return conflict != QDB_OK;
 }
 
-/* While a member runs an older release there is no record, and only this member's own state can be checked. */
 static void
 record_done(uint64 number, uint64 operation, bool known, QdbResult result)
 {
 	int			slot = (int) number;
 
 	nbeginning--;
-	if (known && result == QDB_OLD_MEMBERS)
-	{
-		if (qdb_refuse_overlap(slot, (QdbOperation) operation))
-			return;
-		result = QDB_OK;
-	}
 	if (known && result == QDB_OK && operation == QDB_OP_RECLONE)
 		qdb_start_reclone(slot);
 	else

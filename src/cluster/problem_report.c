@@ -30,61 +30,43 @@
 #define WORKER_STUCK_US		(5 * USECS_PER_SEC)
 #define SLOT_BYTES			(INT64CONST(2) << 30)
 
-typedef struct Peer
-{
-	QdbPeerWatch watch;
-	uint64		taking_boot;	/* in which it takes reports; 0: none */
-} Peer;
-
-static Peer peers[QDB_MAX_MEMBERS];
+static QdbPeerWatch peers[QDB_MAX_MEMBERS];
 static int64 stalled_us = 0;
 
 /* Since when the coordinator has run without a stall.  If the whole machine stood still, no other process is stuck. */
 static int64 watched_us = 0;
 
 /* Returns NULL if the member is not in the replicated state. */
-static Peer *
+static QdbPeerWatch *
 find_peer(uint64 member)
 {
-	Peer	   *unused = NULL;
+	QdbPeerWatch *unused = NULL;
 
 	if (qdb_member_by_id(qdb_co.state, member) == NULL)
 		return NULL;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		if (peers[i].watch.member == member)
+		if (peers[i].member == member)
 			return &peers[i];
 	}
 	for (int i = 0; i < QDB_MAX_MEMBERS && unused == NULL; i++)
 	{
-		if (qdb_member_by_id(qdb_co.state, peers[i].watch.member) == NULL)
+		if (qdb_member_by_id(qdb_co.state, peers[i].member) == NULL)
 			unused = &peers[i];
 	}
 	if (unused != NULL)
-		*unused = (Peer) {.watch.member = member};
+		*unused = (QdbPeerWatch) {.member = member};
 	return unused;
 }
 
 void
 qdb_note_peer_time(const QdbPeer *sender, uint64 unix_us)
 {
-	Peer	   *peer = find_peer(sender->member);
-
-	if (peer == NULL)
-		return;
-	peer->taking_boot = unix_us != 0 ? sender->boot : 0;
+	QdbPeerWatch *peer = find_peer(sender->member);
 
 	/* The bound keeps differences of offsets from overflowing. */
-	if (unix_us != 0 && unix_us < PG_INT64_MAX / 4)
-		qdb_watch_clock(&peer->watch, (int64) unix_us - qdb_unix_us(), qdb_now_us());
-}
-
-bool
-qdb_peer_tells_time(const QdbPeer *sender)
-{
-	const Peer *peer = find_peer(sender->member);
-
-	return peer != NULL && peer->taking_boot != 0 && peer->taking_boot == sender->boot;
+	if (peer != NULL && unix_us != 0 && unix_us < PG_INT64_MAX / 4)
+		qdb_watch_clock(peer, (int64) unix_us - qdb_unix_us(), qdb_now_us());
 }
 
 /* Members look for problems in the turns of their coordinators, which can be as rare as heartbeats. */
@@ -306,7 +288,7 @@ judge_peers(const QdbNodeFacts *facts, QdbProblemList *list)
 	{
 		const QdbMember *member = &qdb_co.state->members[i];
 		const QdbPeer *seen = qdb_mesh_peer(member->id);
-		Peer	   *peer = member->id != facts->member && seen != NULL ? find_peer(member->id) : NULL;
+		QdbPeerWatch *peer = member->id != facts->member && seen != NULL ? find_peer(member->id) : NULL;
 
 		if (peer == NULL)
 			continue;
@@ -315,7 +297,7 @@ judge_peers(const QdbNodeFacts *facts, QdbProblemList *list)
 		others[n].working = member->router || strcmp(seen->state, "replica") == 0 ||
 			strcmp(seen->state, "primary") == 0;
 		others[n].boot = seen->boot;
-		others[n++].watch = &peer->watch;
+		others[n++].watch = peer;
 	}
 	qdb_judge_peers(facts, others, n, qdb_co.now_us, list);
 }
@@ -356,11 +338,11 @@ publish(const QdbProblemList *list)
 
 	qdb_encode_problems(list, &report);
 	qdb_store_problem_report(qdb_co.self.member, &report, report_expiry_us());
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
 	{
-		const QdbPeer *peer = peers[i].taking_boot != 0 ? qdb_mesh_peer(peers[i].watch.member) : NULL;
+		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
 
-		if (peer != NULL && peer->boot == peers[i].taking_boot)
+		if (peer != NULL && peer->level != 0)
 			(void) qdb_mesh_send(peer->member, QDB_FRAME_PROBLEMS, report.bytes, report.length);
 	}
 }

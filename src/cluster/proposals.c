@@ -144,12 +144,9 @@ static bool
 is_admitted(Proposal *proposal, const QdbCommand *command)
 {
 	QdbResult	result = qdb_admit_proposal(command);
-	const QdbPeer *origin = qdb_mesh_peer(proposal->origin);
 
 	if (result == QDB_OK || result == QDB_STALE || qdb_now_us() < proposal->created_us + CONFLICT_US)
 		return result == QDB_OK;
-	if (result > QDB_UPGRADING && origin != NULL && origin->level < 4)
-		result = QDB_CHANGE_OPEN;
 	qdb_proposal_finished(proposal->id, true, result);
 	return false;
 }

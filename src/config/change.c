@@ -99,7 +99,7 @@ is_awaited(const QdbMember *member)
 
 	if (member->router || answer_of(member->id) != 0 || (current.phase == INSTALLING && member->witness))
 		return false;
-	return member->id == qdb_co.self.member || (qdb_peer_connected(peer) && !qdb_peer_is_old(peer));
+	return member->id == qdb_co.self.member || qdb_peer_connected(peer);
 }
 
 /* Returns a member whose answer is missing, or NULL. */

@@ -108,7 +108,7 @@ qdb_config_tick(void)
 		const QdbMember *member = &qdb_co.state->members[i];
 		QdbPeer    *peer = qdb_mesh_peer(member->id);
 
-		if (peer == NULL || !peer->takes_config || !peer->out_up)
+		if (peer == NULL || peer->level == 0 || !peer->out_up)
 			continue;
 		send_own(peer, member->witness);
 		if (!member->witness && !RecoveryInProgress() && qdb_may_write())

@@ -21,7 +21,6 @@
 #include "utils/timestamp.h"
 
 #include "base/status.h"
-#include "core/state/level.h"
 #include "failover/failover.h"
 #include "server/wait_event.h"
 
@@ -44,7 +43,7 @@ await_config(uint64 primary)
 			return config;
 		if (qdb_now_us() > deadline)
 			ereport(ERROR, (errmsg("timed out waiting for the primary's configuration")));
-		if (level != 0 && level < (qdb_is_witness() ? WITNESS_LEVEL : QDB_LEVEL_DEFAULT + 1))
+		if (qdb_is_witness() && level != 0 && level < WITNESS_LEVEL)
 			return NULL;
 		pfree(config);
 		qdb_nap(POLL_MS, qdb_wait_event(QDB_WAIT_RESYNC));

@@ -12,7 +12,6 @@
 #include "api/sql.h"
 #include "config/config.h"
 #include "core/config/hba_text.h"
-#include "core/state/level.h"
 
 /* Longer than the three phases of config/change.c. */
 #define CHANGE_TIMEOUT_MS	60000
@@ -95,8 +94,7 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 	QdbRequest *request = palloc0(sizeof(QdbRequest));
 	QdbConfigVersion version;
 	QdbConfigEntry entry;
-	QdbCmdLevel needed = {.level = 3};
-	QdbCommand	command = qdb_pack_level(&needed);
+	QdbCommand	command;
 
 	if (value == NULL && !qdb_find_entry(base, name, &entry))
 	{
@@ -109,8 +107,6 @@ change_config(FunctionCallInfo fcinfo, const char *name, const char *value, cons
 				 errmsg("the cluster's configuration would be too large"),
 				 errdetail("A value or a line can have %d bytes, and all of them together %d kB.",
 						   QDB_ENTRY_VALUE_SIZE - 1, QDB_CONFIG_MAX_BYTES / 1024)));
-	if (state->level < needed.level)
-		qdb_run_command(&command, "raise the cluster version");
 	version = qdb_version_of_config(text);
 	qdb_make_config_command(&version, &command);
 	strlcpy(command.node, qdb_shared->identity.name, sizeof(command.node));

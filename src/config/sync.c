@@ -266,19 +266,17 @@ handle_message(uint64 sender, QdbConfigMessageKind kind, const QdbConfigVersion 
 	}
 }
 
-/* Older releases close the connection when they see an unknown frame. */
 void
 qdb_send_config_message(uint64 member, QdbConfigMessageKind kind, const QdbConfigVersion *version, const char *text)
 {
 	const char *body = text != NULL ? text : "";
 	QdbConfigMessage message = {.kind = kind,.version = *version,.text = (const uint8 *) body,.length = strlen(body)};
-	const QdbPeer *peer = qdb_mesh_peer(member);
 	uint32		length = QDB_CONFIG_MESSAGE_BYTES;
 	uint8	   *buf = palloc(length);
 
 	if (member == qdb_co.self.member)
 		handle_message(member, kind, version, body);
-	else if (peer != NULL && peer->level >= 3 && qdb_config_message_encode(&message, buf, &length))
+	else if (qdb_config_message_encode(&message, buf, &length))
 		(void) qdb_mesh_send(member, QDB_FRAME_CLUSTER_CONFIG, buf, length);
 	pfree(buf);
 }

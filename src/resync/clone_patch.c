@@ -40,8 +40,6 @@
 #include "base/digest.h"
 #include "base/datadir/datadir.h"
 #include "base/datadir/file.h"
-#include "base/status.h"
-#include "core/state/level.h"
 #include "resync/checksums.h"
 #include "resync/clone.h"
 
@@ -107,14 +105,12 @@ name_files(const QdbRelationName *name, Paths *paths)
 
 /*
  * Checksums of reused pages are not computed, so both nodes must have the same
- * checksum setting, and the clone must not change it.  Release 0.1.0 cannot send digests.
+ * checksum setting, and the clone must not change it.
  */
 bool
 qdb_clone_may_borrow(const QdbClone *clone)
 {
-	bool		has_digests = qdb_peer_status(clone->source.member).level > QDB_LEVEL_FIRST;
-
-	return has_digests && !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
+	return !clone->whole && clone->welcome.system_identifier == GetSystemIdentifier() &&
 		(DataChecksumsEnabled() || !qdb_require_checksums || clone->lacks_room) &&
 		DataChecksumsEnabled() == (clone->control.data_checksum_version != 0);
 }

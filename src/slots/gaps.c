@@ -21,12 +21,9 @@
 #include "server/slots.h"
 #include "storage/lwlock.h"
 
-#include "core/state/level.h"
 #include "core/state/loss.h"
 #include "slots/internal.h"
 
-#define ASK_AGAIN_US	INT64CONST(10000000)
-#define ASK_TIMEOUT_MS	200
 #define ANY_POSITION	PG_UINT64_MAX
 
 #define LOSS_REASON		"its consumer may have received commits that were lost in a recovery or forced promotion"
@@ -109,37 +106,4 @@ qdb_refuse_slot_with_gap(const ReplicationSlot *slot)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot read from replication slot \"%s\" because %s", NameStr(slot->data.name), LOSS_REASON),
 				 errhint(LOSS_HINT)));
-}
-
-static bool
-has_logical_slot(void)
-{
-	bool		found = false;
-
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		const ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-
-		found |= slot->in_use && slot->data.database != InvalidOid;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return found;
-}
-
-/* A forced promotion cannot raise the cluster version itself, because that needs an answer from every member. */
-void
-qdb_ask_to_record_losses(int64 now)
-{
-	static int64 next_us = 0;
-	QdbCmdLevel needed = {.level = QDB_LEVEL_LOSSES};
-	QdbCommand	command;
-	QdbRequest	request = {0};
-
-	if (qdb_shared->state.level >= QDB_LEVEL_LOSSES || now < next_us || !has_logical_slot())
-		return;
-	next_us = now + ASK_AGAIN_US;
-	command = qdb_pack_level(&needed);
-	if (qdb_set_request_command(&request, QDB_REQ_PROPOSE, &command))
-		(void) qdb_request(&request, ASK_TIMEOUT_MS);
 }

@@ -12,7 +12,7 @@
  */
 #define QDB_SLOTS_PREFIX	"quantadb slots"
 
-/* From this cluster version on, every member, and so every future primary, copies slots. */
+/* Below this cluster version a primary of 0.5.0 writes no lists, so that copies would become stale. */
 #define QDB_SLOTS_LEVEL		2
 extern bool qdb_slots_are_announced(void);
 
@@ -26,7 +26,6 @@ extern XLogRecPtr qdb_publish_slots(bool positions);
 /* gaps.c: on a primary.  The first does not save the slots. */
 extern void qdb_invalidate_slots_with_gaps(void);
 extern void qdb_refuse_slot_with_gap(const ReplicationSlot *slot);
-extern void qdb_ask_to_record_losses(int64 now);
 
 /* log.c: when this process should next publish positions that have advanced. */
 extern int64 qdb_positions_due_us;

@@ -179,14 +179,11 @@ collect_files(QdbSlotList *list)
 
 /*
  * Collect the slots of the previous list that were dropped.  A slot that was created again at
- * an earlier position is included, so that the members replace their copies.  Returns true if
- * there is such a slot.
+ * an earlier position is included, so that the members replace their copies.
  */
-static bool
+static void
 collect_gone(QdbSlotList *list)
 {
-	bool		recreated = false;
-
 	list->gone = palloc((published.nslots + 1) * sizeof(NameData));
 	for (int i = 0; i < published.nslots; i++)
 	{
@@ -198,9 +195,7 @@ collect_gone(QdbSlotList *list)
 			(now != NULL && (qdb_data_is_lost(now) || !qdb_slot_was_recreated(&from, &to))))
 			continue;
 		list->gone[list->ngone++] = published.slots[i].name;
-		recreated |= now != NULL;
 	}
-	return recreated;
 }
 
 /* ---- deciding whether a list is due ---- */
@@ -339,7 +334,6 @@ write_list(int64 now, bool names)
 	StringInfoData bytes;
 	uint64		next_member = next_member_id();
 	TransactionId oldest;
-	bool		recreated;
 
 	/*
 	 * First protect the rows that any slot needs at this moment, then read
@@ -349,21 +343,13 @@ write_list(int64 now, bool names)
 	hold_catalogs(qdb_older_xid(held_catalogs(), oldest_catalog_xmin(&list)));
 	collect_slots(&list);
 	oldest = oldest_catalog_xmin(&list);
-	recreated = collect_gone(&list);
+	collect_gone(&list);
 	if (!collect_files(&list))
 		return false;
 	add_catalog_slot(&list, oldest);
 	initStringInfo(&bytes);
 	qdb_slot_list_encode(&list, &bytes);
 	write_record(&bytes);
-	if (recreated)
-	{
-		/* Members of 0.2.0 drop slots after they have copied the others. */
-		list.ngone = 0;
-		resetStringInfo(&bytes);
-		qdb_slot_list_encode(&list, &bytes);
-		write_record(&bytes);
-	}
 	hold_catalogs(oldest);
 	qdb_shared->slots.generation++;
 	qdb_slot_list_save(bytes.data, bytes.len, names);
@@ -410,7 +396,7 @@ write_list_if_due(bool positions)
 
 	load_published();
 	collect_slots(&list);
-	(void) collect_gone(&list);
+	collect_gone(&list);
 	names = definitions_changed(&list) || ((list.nslots > 0 || published.cluster != 0) && cluster_changed());
 	if (!names && !(positions && positions_changed(&list)))
 		return true;

@@ -155,7 +155,6 @@ qdb_slots_main(Datum arg)
 		{
 			served_switchover = false;
 			guarded_tick(qdb_now_us());
-			qdb_ask_to_record_losses(qdb_now_us());
 		}
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, tick_ms,
 						 qdb_wait_event(QDB_WAIT_SLOTS_MAIN));

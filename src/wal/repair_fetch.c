@@ -67,7 +67,6 @@ connect_to(const QdbState *state, const QdbMember *member)
 	return true;
 }
 
-/* A member of a release before 0.5.0 closes the connection. */
 static bool
 ask(TimeLineID timeline, XLogRecPtr start, uint32 length, QdbFrame *answer)
 {

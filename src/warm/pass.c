@@ -18,7 +18,6 @@
 #include "cluster/peers/peers.h"
 #include "warm/warm.h"
 
-#define HOT_PAGES_LEVEL		4
 #define BATCH_US			(100 * 1000)	/* between two requests, at least */
 #define ANSWER_US			(5 * 1000 * 1000)
 
@@ -70,13 +69,11 @@ static const QdbPeer *
 primary_to_follow(void)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
-	const QdbPeer *primary;
 
 	if (qdb_warm_interval_ms == 0 || grant == NULL || !grant->opened ||
 		qdb_shared->node_state != QDB_NODE_REPLICA || (qdb_co.why_not[0] != '\0' && !qdb_co.reserved))
 		return NULL;
-	primary = qdb_mesh_peer(grant->holder);
-	return primary != NULL && primary->level >= HOT_PAGES_LEVEL ? primary : NULL;
+	return qdb_mesh_peer(grant->holder);
 }
 
 void

@@ -229,16 +229,11 @@ sim_change_config(SimNode * node)
 	static char text[QDB_CONFIG_MAX_BYTES];
 	const QdbState *state = &node->shared->state;
 	const char *base = stored_text(node, &state->operations.config);
-	QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
+	QdbCommand	command;
 	QdbConfigVersion version;
 	char		path[SIM_PATH_SIZE];
 	char		value[32] = INVALID;
 
-	if (state->level < command.number)
-	{
-		(void) sim_request(node, &command);
-		return;
-	}
 	if (sim_chance(85))
 		snprintf(value, sizeof(value), "%d", (int) sim_below(1000000));
 	if ((state->operations.config.number > 0 && base[0] == '\0') ||

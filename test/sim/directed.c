@@ -865,7 +865,6 @@ slept_lease(void)
 static int64
 late_primary(void)
 {
-	const QdbCommand level = {.type = QDB_CMD_LEVEL,.number = QDB_QUIET_WAKE_LEVEL,.member.id = 4};
 	const QdbCommand slept = {.type = QDB_CMD_NOTE,.value = QDB_SLEPT_EVENT};
 	bool		stays_away = sim.seed % 4 == 0;
 
@@ -874,8 +873,6 @@ late_primary(void)
 		case 0:
 			if (!find_actors())
 				return POLL_US;
-			if (sim_chance(50))
-				(void) sim_request(script.holder, &level);
 			return sim_request(script.holder, &slept) ? go_on(300 * SIM_MS) : POLL_US;
 		case 1:
 			if (!qdb_slept_in(&script.holder->shared->state, script.epoch))

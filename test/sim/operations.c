@@ -385,8 +385,6 @@ sim_check_operation(const QdbCommand *command, const QdbState *state)
 		note_restart(state);
 	else if (command->type == QDB_CMD_RESTART && now->number == restart.number && !now->active && !restart.ended)
 		check_restarted(state);
-	else if (command->type == QDB_CMD_LEVEL && command->number == 4 && (now->active || state->swap.active))
-		sim_violation("I24", "a refused reclone raises the level");
 	last_swap = Max(last_swap, state->swap.number);
 	if (state->journal_next > latest.journal_next)
 		memcpy(&latest, state, sizeof(latest));

@@ -16,6 +16,7 @@
 
 #include "base/bootstrap.h"
 #include "core/election/replace.h"
+#include "core/state/level.h"
 
 #define MISSING_HOST	5
 
@@ -90,24 +91,12 @@ lose_disks(SimNode * unused, uint64 a, uint64 b)
 {
 	int			first = (int) sim_below(sim.nnodes);
 
-	/*
-	 * As with a list, the cluster version is raised while all members can
-	 * report theirs.  With three voters, the replacement has to raise it.
-	 */
-	if (sim.nnodes > 3)
+	/* Raising the cluster version needs all members but the one that is replaced, which suffices for three voters. */
+	if (sim.nnodes > 3 && (!sim.nodes[first]->server_up || sim.nodes[first]->shared->state.level < QDB_OLDEST_LEVEL))
 	{
-		QdbCommand	command = {.type = QDB_CMD_LEVEL,.number = 3};
-		SimNode    *node = sim.nodes[first];
-
-		if (!node->server_up || node->shared->state.level < command.number)
-		{
-			command.member.id = sim.nnodes + 1;
-			if (node->server_up)
-				(void) sim_request(node, &command);
-			if (!sim.healed)
-				sim_at(50 * SIM_MS, lose_disks, NULL, 0, 0);
-			return;
-		}
+		if (!sim.healed)
+			sim_at(50 * SIM_MS, lose_disks, NULL, 0, 0);
+		return;
 	}
 	for (int i = 0; i < sim.nnodes / 2; i++)
 	{

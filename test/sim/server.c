@@ -433,7 +433,7 @@ qdb_promise_store(uint64 epoch)
 
 /* Writes and flushes, so it waits. */
 XLogRecPtr
-qdb_write_epoch_record(const xl_qdb_epoch *record, bool old_format, XLogRecPtr *end)
+qdb_write_epoch_record(const xl_qdb_epoch *record, XLogRecPtr *end)
 {
 	SimNode    *node = sim.current;
 	uint32		index;

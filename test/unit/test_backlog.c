@@ -308,9 +308,6 @@ a_switchover_needs_a_prompt_majority(void)
 	nodes[2].connected = nodes[3].streaming = false;
 	nodes[4].lag_us = 60 * SECOND;
 	CHECK(qdb_switchover_is_short(&view, 2, why));
-	nodes[4].pace.rate = 0;
-	CHECK(!qdb_switchover_is_short(&view, 2, why) && strstr(why, "n5 is behind in replay") != NULL);
-	nodes[4].lag_us = 0;
 	nodes[4].wal_end -= 100 * MB;
 	CHECK(!qdb_switchover_is_short(&view, 2, why));
 }

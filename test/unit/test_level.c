@@ -196,7 +196,7 @@ what_is_new_waits_for_the_level(void)
 	for (int type = LAST_OF_FIRST + 1; type < QDB_CMD_END; type++)
 	{
 		command((uint8_t) type);
-		CHECK(type == QDB_CMD_LEVEL || qdb_command_level(&c) >= QDB_LEVEL_DEFAULT);
+		CHECK(type == QDB_CMD_LEVEL || qdb_command_level(&c) > QDB_LEVEL_FIRST);
 		if (type != QDB_CMD_LEVEL)
 			APPLY(QDB_OLD_MEMBERS);
 	}
@@ -231,7 +231,23 @@ servers_of_the_first_version_join_until_then(void)
 	APPLY(QDB_OK);
 }
 
-/* A peer that has not announced support for levels gets a heartbeat in the format of 0.1.0. */
+static void
+a_refusal_names_the_release_to_install(void)
+{
+	make_cluster(3);
+	for (s.level = QDB_LEVEL_FIRST; s.level <= QDB_LEVEL; s.level++)
+	{
+		const char *install = s.level <= QDB_OLDEST_LEVEL ? "install 0.5.0 on all" : "install QuantaDB 0.6.0 there";
+
+		CHECK(qdb_why_too_old(&s, 0) == NULL && qdb_why_too_old(&s, QDB_LEVEL) == NULL);
+		CHECK(qdb_why_too_old(&s, QDB_LEVEL + 1) == NULL);
+		CHECK((qdb_why_too_old(&s, QDB_OLDEST_LEVEL) == NULL) == (s.level <= QDB_OLDEST_LEVEL));
+		for (uint32_t level = QDB_LEVEL_FIRST; level < QDB_OLDEST_LEVEL; level++)
+			CHECK(strstr(qdb_why_too_old(&s, level), install) != NULL);
+	}
+}
+
+/* 0.5.0 sends the short form until it has heard from its peer. */
 static void
 heartbeats_are_extended_compatibly(void)
 {
@@ -263,6 +279,7 @@ main(void)
 #ifndef FIRST
 		TEST(what_is_new_waits_for_the_level),
 		TEST(servers_of_the_first_version_join_until_then),
+		TEST(a_refusal_names_the_release_to_install),
 		TEST(heartbeats_are_extended_compatibly),
 #endif
 	};

@@ -80,6 +80,7 @@ static void
 waits_are_those_of_the_protocol(void)
 {
 	begin();
+	nodes[1].pace = (QdbPace) {.replayed = 995,.rate = 1000};
 	s.settings.failover_ms = 800;
 	s.grants[0].lease_ms = 400;
 	ask(2);
@@ -87,7 +88,7 @@ waits_are_those_of_the_protocol(void)
 	s.grants[0].lease_ms = 2000;
 	ask(2);
 	CHECK(r.failover_us == 2005 * MS);
-	nodes[1].lag_us = -1;
+	nodes[1].pace.rate = 0;
 	ask(2);
 	CHECK(r.failover_us == -1 && r.switchover_us == -1);
 }

@@ -137,7 +137,7 @@ a_replacement_respects_the_state(void)
 	c.membership--;
 	REFUSED(QDB_STALE);
 	replace(3, QDB_ROLE_VOTER);
-	before.level = s.level = QDB_LEVEL_DEFAULT;
+	before.level = s.level = 2;
 	REFUSED(QDB_OLD_MEMBERS);
 	s.level = QDB_LEVEL;
 	open_epoch();

@@ -41,7 +41,7 @@ static void
 old_members_cannot_have_a_router(void)
 {
 	make_cluster(3);
-	raise_level(QDB_LEVEL_DEFAULT);
+	raise_level(2);
 	add_token(4, QDB_ROLE_ROUTER);
 	APPLY(QDB_OLD_MEMBERS);
 }

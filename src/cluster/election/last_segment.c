@@ -32,7 +32,6 @@
 #define MAX_FAILURES		3	/* as in PostgreSQL's archiver */
 #define START_US			INT64CONST(5000000) /* for a new archiver to show up */
 #define MAX_WAIT_US			INT64CONST(30000000)
-#define CLEARING_LEVEL		4	/* release 0.4.0 */
 
 static QdbSharedArchive
 read_archive(void)
@@ -63,24 +62,10 @@ is_archiving_primary(void)
 	return qdb_shared->seat.open_epoch != 0 && !RecoveryInProgress() && qdb_archive_is_configured();
 }
 
-/* A successor of release 0.3.0 could archive the segment again with other bytes; see wal/switched.c. */
-static bool
-has_older_member(void)
-{
-	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
-	{
-		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
-
-		if (peer != NULL && peer->level != 0 && peer->level < CLEARING_LEVEL)
-			return true;
-	}
-	return false;
-}
-
 bool
 qdb_shutdown_switches_segment(void)
 {
-	return is_archiving_primary() && wal_segment_size <= MAX_SEGMENT_BYTES && !has_older_member() && qdb_majority_streams();
+	return is_archiving_primary() && wal_segment_size <= MAX_SEGMENT_BYTES && qdb_majority_streams();
 }
 
 static XLogRecPtr

@@ -22,7 +22,6 @@
 #include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "core/election/progress.h"
-#include "core/state/level.h"
 
 #define PROMOTE_US			(500 * 1000)
 #define GATE_US				(100 * 1000)
@@ -146,7 +145,7 @@ take_seat(const QdbGrant *grant)
 	record.incarnation = qdb_co.self.incarnation;
 	record.boot = qdb_co.self.boot;
 	record.cluster_hash = qdb_cluster_hash(qdb_co.self.cluster_id);
-	(void) qdb_write_epoch_record(&record, qdb_co.state->level == QDB_LEVEL_FIRST, &end);
+	(void) qdb_write_epoch_record(&record, &end);
 
 	pg_atomic_write_u64(&qdb_shared->quorum.lsn, 0);
 	pg_atomic_write_u64(&qdb_shared->quorum.epoch, grant->epoch);

@@ -107,8 +107,8 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_lease_turn();
 	qdb_become_member();
 	qdb_wake_streamer();
-	/* A new cluster has no upgrade to take back. */
-	(void) qdb_ask_level(QDB_LEVEL_DEFAULT);
+	/* In the log, this precedes every command of the caller. */
+	(void) qdb_ask_level(QDB_OLDEST_LEVEL);
 	ereport(LOG, (errmsg("[cluster] node \"%s\" is the first member of cluster %s",
 						 qdb_co.self.name, qdb_co.self.cluster_id)));
 	qdb_answer_request((int) slot, 1, qdb_co.self.cluster_id);
@@ -214,7 +214,7 @@ qdb_start_init(int slot, const QdbRequest *request)
 	record.boot = qdb_co.self.boot;
 	record.cluster_hash = qdb_cluster_hash(qdb_co.self.cluster_id);
 	/* Nobody looks for the first one: the grant says where it begins. */
-	start = qdb_write_epoch_record(&record, false, &record_end);
+	start = qdb_write_epoch_record(&record, &record_end);
 	fill_init(&command, start, request->args.init.cluster_name);
 	if (!qdb_propose(&command, init_done, slot, 0))
 		give_up(slot, "too many cluster commands are in progress");

@@ -34,7 +34,7 @@ token_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 						   "Use one of the tokens listed in quantadb_join_tokens, or revoke one with quantadb_revoke_join_token().");
 	else if (known && result == QDB_OLD_MEMBERS)
 		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, qdb_result_text(result),
-						   "A witness needs quantadb 0.2.0 or later on all members, and a router member needs 0.3.0 or later. Upgrade and start all members first.");
+						   "Start all members first, or remove those that are lost.");
 	else if (!known && !qdb_majority_is_reachable())
 		qdb_refuse_request((int) slot, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, QDB_NO_MAJORITY_FOR_JOIN, NULL);
 	else

@@ -32,7 +32,6 @@
 #define LOOK_US				(1000 * 1000)
 #define ASK_US				(5 * 1000 * 1000)
 #define FIRST_KEY_ASK_US	(50 * 1000)
-#define TELLS_OF_KEY_LEVEL	3	/* a member's heartbeats say if it lacks the CA's key */
 
 static EVP_PKEY *new_key = NULL;	/* announced or about to be */
 static uint8 new_hash[QDB_KEY_HASH_SIZE];
@@ -437,7 +436,7 @@ voters_have_authority_key(void)
 	{
 		const QdbPeer *peer = qdb_mesh_peer(qdb_co.state->members[i].id);
 
-		if (qdb_peer_connected(peer) && peer->level >= TELLS_OF_KEY_LEVEL && !peer->lacks_ca_key)
+		if (qdb_peer_connected(peer) && peer->level != 0 && !peer->lacks_ca_key)
 			holders[n++] = peer->member;
 	}
 	return qdb_is_majority(qdb_co.state, holders, n);

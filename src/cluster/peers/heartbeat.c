@@ -23,8 +23,6 @@
 #include "cluster/replicas/replicas.h"
 #include "core/state/level.h"
 
-#define ARCHIVED_LEVEL	6
-
 #define CAUGHT_UP_BYTES		(1024 * 1024)
 
 #define ANNOUNCE_US		(100 * 1000)
@@ -140,8 +138,13 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->flags |= QDB_BEAT_FAILING;
 	SpinLockRelease(&qdb_shared->mutex);
 	qdb_read_archived(&archived, &archived_timeline);
+	beat->level = QDB_LEVEL;
+
+	/* 0.5.0 uses these only if they are offered. */
 	beat->flags |= QDB_BEAT_LEVELS;
-	beat->features = QDB_FEATURE_CONFIG | (qdb_co.lacks_ca_key ? QDB_FEATURE_NO_CA_KEY : 0);
+	beat->features = QDB_FEATURE_CONFIG | QDB_FEATURE_PAGES | QDB_FEATURE_COMPARE;
+	if (qdb_co.lacks_ca_key)
+		beat->features |= QDB_FEATURE_NO_CA_KEY;
 	if (qdb_wal_is_damaged())
 		beat->features |= QDB_FEATURE_WAL_DAMAGED;
 	if (qdb_has_lost_floor())
@@ -150,8 +153,6 @@ fill_heartbeat(QdbHeartbeat *beat)
 	beat->unix_us = (uint64) qdb_unix_us();
 	beat->fitness = qdb_co.fitness;
 	beat->drain = qdb_co.drain;
-	beat->features |= QDB_FEATURE_PAGES;
-	beat->features |= QDB_FEATURE_COMPARE;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
 		beat->flags |= QDB_BEAT_ABLE;
@@ -195,8 +196,6 @@ send_heartbeat(QdbPeer *peer, uint8 flags, uint64 lease_epoch, int64 lease_sent)
 
 	fill_heartbeat(&beat);
 	beat.features |= peer->its_port << QDB_FEATURE_PORT_SHIFT;
-	if (peer->level > QDB_LEVEL_FIRST || qdb_co.state->level > QDB_LEVEL_DEFAULT)
-		beat.level = QDB_LEVEL;
 	if (qdb_heartbeat_encode(&beat, buf, &length))
 		(void) qdb_channel_send(peer->out, QDB_FRAME_HEARTBEAT, buf, length);
 }
@@ -299,8 +298,7 @@ qdb_heartbeat_turn(void)
 		QdbPeer    *peer = qdb_mesh_slot(i);
 
 		if (peer->member != 0 && peer->out_up)
-			send_heartbeat(peer, lease_epoch == 0 ? 0 :
-						   lease || peer->level <= QDB_LEVEL_FIRST ? QDB_BEAT_LEASE_REQUEST : QDB_BEAT_FOLLOW_REQUEST,
+			send_heartbeat(peer, lease_epoch == 0 ? 0 : lease ? QDB_BEAT_LEASE_REQUEST : QDB_BEAT_FOLLOW_REQUEST,
 						   lease_epoch, qdb_now_us());
 	}
 }
@@ -361,14 +359,10 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->fitness = beat->fitness;
-	peer->takes_config = (beat->features & QDB_FEATURE_CONFIG) != 0;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
-	if (beat->level != 0 || (beat->flags & QDB_BEAT_LEVELS) == 0)
-	{
-		peer->told_boot = peer->boot;
-		peer->lost_floor = (beat->features & QDB_FEATURE_LOST_FLOOR) != 0;
-	}
+	peer->told_boot = peer->boot;
+	peer->lost_floor = (beat->features & QDB_FEATURE_LOST_FLOOR) != 0;
 	peer->serves_pages = (beat->features & QDB_FEATURE_PAGES) != 0;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
 	peer->compares = (beat->features & QDB_FEATURE_COMPARE) != 0;
@@ -377,16 +371,13 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;
 }
 
-/*
- * The holder's position is one in this node's WAL only once that matches the holder's history (I3).  A
- * holder of 0.1.0 says only how far it has come itself.
- */
+/* The holder's position is one in this node's WAL only once that matches the holder's history (I3). */
 static void
-note_quorum(const QdbPeer *peer, const QdbHeartbeat *beat)
+note_quorum(const QdbHeartbeat *beat)
 {
 	SpinLockAcquire(&qdb_shared->mutex);
 	if (beat->gate_epoch != 0 && beat->gate_epoch == qdb_shared->target.epoch && !qdb_shared->target.donor)
-		qdb_shared->target.quorum = peer->level > QDB_LEVEL_FIRST ? beat->quorum : beat->wal_end;
+		qdb_shared->target.quorum = beat->quorum;
 	SpinLockRelease(&qdb_shared->mutex);
 }
 
@@ -416,18 +407,27 @@ qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame)
 
 	if (!qdb_heartbeat_decode(frame->payload, frame->length, &beat))
 		return;
-	note_heartbeat(peer, &beat);
-	qdb_note_level(peer, &beat);
-	note_quorum(peer, &beat);
 
-	/* A standby before 0.5.0 can combine the newest timeline with a position in WAL that was discarded. */
-	if (peer->level >= ARCHIVED_LEVEL || beat.gate_epoch != 0)
-		qdb_note_archived(beat.archived, beat.archived_timeline);
+	/* 0.5.0 omits its level and all that follows until it has heard from this node, so ask for the rest. */
+	if (beat.level == 0 && (beat.flags & QDB_BEAT_LEVELS) != 0)
+	{
+		qdb_send_heartbeat_now(peer->member);
+		return;
+	}
+	peer->level = Max(beat.level, QDB_LEVEL_FIRST);
+	if (qdb_why_too_old(qdb_co.state, peer->level) != NULL)
+	{
+		qdb_mesh_disconnect(peer);
+		return;
+	}
+	note_heartbeat(peer, &beat);
+	note_quorum(&beat);
+	qdb_note_archived(beat.archived, beat.archived_timeline);
 	qdb_learn_commit(beat.known_commit);
 	qdb_note_peer_time(peer, beat.unix_us);
 
-	/* Only now can this peer get a complete heartbeat, which an election may be waiting for. */
-	if (is_first && peer->level != 0)
+	/* An election may be waiting for this peer to hear from us. */
+	if (is_first)
 		qdb_send_heartbeat_now(peer->member);
 
 	if ((beat.flags & (QDB_BEAT_LEASE_GRANT | QDB_BEAT_FOLLOWS)) != 0)

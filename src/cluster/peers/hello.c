@@ -15,6 +15,7 @@
 
 #include "cluster/peers/hello.h"
 #include "cluster/internal.h"
+#include "core/state/level.h"
 
 #define REPLACED_US		INT64CONST(5000000)
 
@@ -83,7 +84,9 @@ qdb_judge_hello(const QdbHello *hello, const QdbChannel *channel)
 		(peer->incarnation != hello->incarnation ? member == NULL :
 		 hello->boot < peer->boot && !replaces_later_boot(hello, channel, peer)))
 		return "a more recently started instance of this node has already connected";
-	return NULL;
+
+	/* HELLO has no level, so a boot is refused only after its first heartbeat. */
+	return peer != NULL && peer->boot == hello->boot ? qdb_why_too_old(qdb_co.state, peer->level) : NULL;
 }
 
 bool

@@ -69,14 +69,20 @@ close_out(QdbPeer *peer)
 }
 
 void
+qdb_mesh_disconnect(QdbPeer *peer)
+{
+	close_out(peer);
+	close_channel(&peer->in);
+}
+
+void
 qdb_mesh_stop(void)
 {
 	qdb_listener_close(door);
 	door = NULL;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
-		close_out(&peers[i]);
-		close_channel(&peers[i].in);
+		qdb_mesh_disconnect(&peers[i]);
 		peers[i].member = 0;
 	}
 	for (int i = 0; i < QDB_MAX_STRANGERS; i++)
@@ -220,8 +226,7 @@ follow_state(void)
 
 		if (qdb_member_was_removed(state, peer->member))
 		{
-			close_out(peer);
-			close_channel(&peer->in);
+			qdb_mesh_disconnect(peer);
 			peer->member = 0;
 		}
 	}

@@ -84,7 +84,7 @@ typedef struct QdbPeer
 	bool		able;
 	bool		wal_damaged;
 	bool		lost_floor;
-	uint64		told_boot;		/* the last boot that has sent a complete heartbeat */
+	uint64		told_boot;		/* the last boot that has sent a heartbeat */
 	bool		failing;		/* clients cannot work there */
 	uint8		fitness;		/* QDB_FITNESS_... */
 	bool		wants_upstream; /* so it passes no WAL on */
@@ -99,7 +99,6 @@ typedef struct QdbPeer
 
 	/* config.c */
 	bool		compares;		/* takes QDB_FRAME_COMPARE */
-	bool		takes_config;
 	bool		lacks_ca_key;
 	QdbConfigSent config_sent;
 	uint32		differences;	/* digest of their names; 0 none */
@@ -193,6 +192,9 @@ extern int	qdb_mesh_stranger_number(const QdbStranger *stranger);
 /* False: not connected, or its queue is full. */
 extern bool qdb_mesh_send(uint64 member, uint8 type, const void *data, uint32 length);
 extern bool qdb_peer_connected(const QdbPeer *peer);
+
+/* Closes both connections.  New ones must pass qdb_judge_hello() again. */
+extern void qdb_mesh_disconnect(QdbPeer *peer);
 
 /* Tells all peers, and waits briefly until the bytes have left. */
 extern void qdb_mesh_goodbye(uint8 reason);

@@ -37,14 +37,8 @@ extern QdbLevelAnswer qdb_ask_level(uint32 level);
 /* The same, ignoring a member that is about to be replaced. */
 extern QdbLevelAnswer qdb_ask_level_without(uint32 level, uint64 member);
 
-/* Raise the level after a delay, even if no command needs it. */
+/* Raise the level to the oldest supported one. */
 extern void qdb_level_tick(void);
-
-/* Record the level reported in a peer's heartbeat. */
-extern void qdb_note_level(QdbPeer *peer, const QdbHeartbeat *beat);
-
-/* True if the peer runs an older version than the cluster requires, and is therefore excluded. */
-extern bool qdb_peer_is_old(const QdbPeer *peer);
 
 /* ---- certificates.c ---- */
 /* Create the CA, key and certificate of the first member.  On failure, returns false and sets why. */

@@ -151,7 +151,7 @@ qdb_estimate_failover(const QdbSuccessors *view)
 		if (!qdb_is_contender(view, node))
 			continue;
 
-		/* A member of 0.4.0 may be the best one. */
+		/* A member that has not reported its pace yet may be the best one. */
 		if (!qdb_pace_is_known(&node->pace))
 			return (QdbEstimate) {.failover_us = -1,.backlog_bytes = -1};
 		if (node->pace.replayed < best.pace.replayed ||

@@ -18,7 +18,7 @@
 /* Begins as zeros. */
 typedef struct QdbReplayWatch
 {
-	uint64_t	replayed;		/* 0 for a primary, and for a member of 0.4.0 */
+	uint64_t	replayed;		/* 0 for a primary */
 	uint64_t	wal_end;
 	int64_t		advanced_us;	/* when a standby last replayed or received WAL; 0 never */
 } QdbReplayWatch;

@@ -63,10 +63,6 @@ why_not_prompt(const QdbSuccessors *view, const QdbRehearsalNode *node)
 		return "is not streaming";
 	if (node->wal_end + REPLAY_BYTES < primary_end(view))
 		return "lacks too much WAL";
-
-	/* A member of 0.4.0 reports no pace, and follows a new primary only after it has replayed all its WAL. */
-	if (!qdb_pace_is_known(&node->pace) && node->lag_us > short_us(view->state))
-		return "is behind in replay";
 	return NULL;
 }
 

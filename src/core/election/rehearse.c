@@ -80,23 +80,17 @@ explain(const QdbSuccessors *view, const QdbRehearsalNode *target, const QdbRehe
 		snprintf(r->why_not, sizeof(r->why_not), "%s has as much WAL, and has a higher priority or joined earlier", winner->name);
 }
 
-/* For a member of 0.4.0, the age of its backlog stands in for the time to replay it. */
 static void
 estimate_waits(const QdbSuccessors *view, const QdbRehearsalNode *node, const QdbRehearsalNode *holder, QdbRehearsal *r)
 {
 	uint64_t	end = qdb_surviving_end(view);
-	int64_t		replay_us = r->replay_lag_us;
 
-	r->switchover_us = r->replay_lag_us;
-	if (node->connected && qdb_pace_is_known(&node->pace))
-	{
-		replay_us = qdb_replay_time_us(&node->pace, end);
-		if (holder != NULL && holder->wal_end > end)
-			end = holder->wal_end;
-		r->switchover_us = qdb_replay_time_us(&node->pace, end);
-	}
-	if (replay_us >= 0)
-		r->failover_us = qdb_detection_us(view->state) + replay_us;
+	if (!node->connected || !qdb_pace_is_known(&node->pace))
+		return;
+	r->failover_us = qdb_detection_us(view->state) + qdb_replay_time_us(&node->pace, end);
+	if (holder != NULL && holder->wal_end > end)
+		end = holder->wal_end;
+	r->switchover_us = qdb_replay_time_us(&node->pace, end);
 }
 
 void

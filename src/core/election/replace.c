@@ -102,8 +102,8 @@ obstacle(QdbResult result)
 			return "it is a voter, and the token is not for a voter or a witness; "
 				"use such a token, or first take the member's vote away";
 		case QDB_OLD_MEMBERS:
-			return "another member runs quantadb 0.2.0 or earlier, or is unreachable; "
-				"upgrade or start it, or use quantadb_remove() and join again";
+			return "another member has not reported a supported version of quantadb; "
+				"start or upgrade it, or use quantadb_remove() and join again";
 		default:
 			return qdb_result_text(result);
 	}

@@ -23,7 +23,7 @@
 /* What one member has found at the port of another.  Sent in heartbeats. */
 typedef enum QdbPortReport
 {
-	QDB_PORT_UNKNOWN = 0,		/* also from releases before 0.4.0 */
+	QDB_PORT_UNKNOWN = 0,
 	QDB_PORT_REACHED = 1,
 	QDB_PORT_LOST = 2,			/* unreachable, but was reached before */
 	QDB_PORT_NEVER_REACHED = 3

@@ -55,6 +55,18 @@ qdb_apply_level(QdbState *state, const QdbCommand *command)
 	return QDB_OK;
 }
 
+const char *
+qdb_why_too_old(const QdbState *state, uint32_t level)
+{
+	if (level == 0 || (level >= state->level && level >= QDB_OLDEST_LEVEL))
+		return NULL;
+	if (state->level > QDB_OLDEST_LEVEL)
+		return "the node runs an older release than the cluster version requires; "
+			"install QuantaDB " QDB_LEVEL_RELEASE " there";
+	return "the node runs a release before QuantaDB " QDB_OLDEST_RELEASE "; "
+		"install " QDB_OLDEST_RELEASE " on all members before any later release";
+}
+
 uint64_t
 qdb_joining_incarnation(uint64_t random)
 {

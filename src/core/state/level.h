@@ -12,6 +12,10 @@
  * members have reported support for it in their heartbeats
  * (cluster/peers/level.c).
  *
+ * Members below QDB_OLDEST_LEVEL are refused, so no code provides for them.
+ * The state can still be below that level: it begins there when the log is
+ * applied again, and it stays there until every member has reported.
+ *
  * commands.h and the table in state_settings.c list the required levels.  To
  * change what an existing command does, add a case to qdb_command_level, and
  * test state->level wherever the old behavior must remain until the level is
@@ -24,8 +28,10 @@
 #include "core/state/typed_command.h"
 
 #define QDB_LEVEL_FIRST			1	/* 0.1.0, which does not report a level */
-#define QDB_LEVEL_DEFAULT		2	/* 0.2.0; reached without being needed */
-#define QDB_LEVEL				7	/* withdrawn votes; 0.5.0 has short wakes (5) and drains (6) */
+#define QDB_OLDEST_LEVEL		6
+#define QDB_OLDEST_RELEASE		"0.5.0"
+#define QDB_LEVEL				7
+#define QDB_LEVEL_RELEASE		"0.6.0" /* the first one with QDB_LEVEL */
 
 #define QDB_LEVEL_FIELDS(FIELD) \
 	FIELD(level, number) \
@@ -35,10 +41,12 @@ QDB_TYPED_COMMAND(QdbCmdLevel, QDB_CMD_LEVEL, QDB_LEVEL_FIELDS, qdb_pack_level, 
 /* The lowest cluster level at which this command is applied. */
 extern uint32_t qdb_command_level(const QdbCommand *command);
 
+/* Why a member of this level cannot take part, or NULL.  Level 0 is not known yet, and passes. */
+extern const char *qdb_why_too_old(const QdbState *state, uint32_t level);
+
 /*
- * A server of 0.1.0 has an odd incarnation, and a later version chooses an
- * even one when it joins.  The version is encoded this way because members of
- * 0.1.0 could not parse a longer JOIN message.
+ * MEMBER_ADD takes an odd incarnation for a server of 0.1.0, and refuses it
+ * above the first level.  A joining server therefore chooses an even one.
  */
 extern uint64_t qdb_joining_incarnation(uint64_t random);
 extern bool qdb_joins_from_first(uint64_t incarnation);

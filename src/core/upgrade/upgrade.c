@@ -231,10 +231,7 @@ qdb_apply_upgrade_freeze(QdbState *state, const QdbCommand *command)
 	return result;
 }
 
-/*
- * No recovery crosses an upgrade, so a backup is due at once.  Members of 0.3.0
- * keep these fields, on which the result of no command depends.
- */
+/* No recovery crosses an upgrade, so a backup is due at once. */
 static void
 forget_backups(QdbBackups *backups)
 {

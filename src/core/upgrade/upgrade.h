@@ -56,8 +56,8 @@ QDB_TYPED_COMMAND(QdbCmdUpgradeAbort, QDB_CMD_UPGRADE_ABORT, QDB_UPGRADE_ABORT_F
 				  qdb_pack_upgrade_abort, qdb_unpack_upgrade_abort);
 
 /*
- * The operation whose steps an attempt would forbid, as a reason, or NULL.  Members
- * of 0.3.0 apply UPGRADE_READY regardless, so such an attempt is aborted afterward.
+ * The operation whose steps an attempt would forbid, as a reason, or NULL.  The
+ * state accepts UPGRADE_READY regardless, so such an attempt is aborted afterward.
  */
 extern const char *qdb_upgrade_conflict(const QdbState *state);
 

@@ -58,8 +58,7 @@ typedef struct QdbRemoved
 #define QDB_BEAT_LEASE_GRANT	0x04
 #define QDB_BEAT_WANTS_UPSTREAM	0x08
 #define QDB_BEAT_LEVELS			0x10	/* the sender takes longer heartbeats */
-#define QDB_BEAT_FOLLOW_REQUEST	0x20	/* as for a lease, but binds nobody:
-										 * not to 0.1.0 */
+#define QDB_BEAT_FOLLOW_REQUEST	0x20	/* as for a lease, but binds nobody */
 #define QDB_BEAT_FOLLOWS		0x40
 #define QDB_BEAT_FAILING		0x80	/* clients cannot work on the sender */
 #define QDB_FEATURE_CONFIG		0x01	/* takes QDB_FRAME_CONFIG */
@@ -100,22 +99,20 @@ typedef struct QdbHeartbeat
 	uint64_t	caught_up[QDB_MAX_MEMBERS]; /* the holder's standbys */
 
 	/*
-	 * 0.1.0 refuses what is longer, so the rest goes only to those who have
-	 * sent QDB_BEAT_LEVELS; they skip what they do not know behind it.
+	 * 0.5.0 sends the rest only to those who have sent QDB_BEAT_LEVELS.  The
+	 * receiver skips what it does not know behind it.
 	 */
 	uint32_t	level;			/* the sender's; 0: nothing from here on */
 	QdbSlotsLost slots_lost;
 	uint64_t	kept_from;		/* the sender keeps WAL from here on; 0
 								 * unknown */
 	uint64_t	quorum;			/* the quorum LSN of gate_epoch */
-	uint8_t		features;		/* QDB_FEATURE_...; 0.2.0 sends none */
+	uint8_t		features;		/* QDB_FEATURE_... */
 	uint64_t	voters_digest;	/* of the sender's quantadb.voters; 0: none */
 	uint64_t	chosen_upstream;	/* by quantadb.upstream, or the relay of
 									 * the sender's region; 0: none */
-	uint16_t	router_port;	/* 0: no router, or one of 0.3.0 or earlier */
-	QdbWalMark	known_commit;	/* I30; 0.4.0 sends none */
-
-	/* 0.4.0 sends none of these. */
+	uint16_t	router_port;	/* 0: no router */
+	QdbWalMark	known_commit;	/* I30 */
 	uint64_t	unix_us;		/* the sender's time of day */
 	QdbPace		pace;			/* of a standby */
 	uint8_t		fitness;		/* QDB_FITNESS_... */
