@@ -130,7 +130,7 @@ sub start_clients
 	return;
 }
 
-# A primary of release 0.4.0 rejects the option.  The connections are short-lived, so that they leave earlier routers.
+# The connections are short-lived, so that they leave earlier routers.
 sub start_auto_clients
 {
 	my ($self) = @_;

@@ -437,29 +437,8 @@ sub restart_upgraded
 	my ($self, $c, $i) = @_;
 	$c->stop($i) or die "could not stop n$i";
 	delete $c->node($i)->{postgres};
-	$c->write_settings($i);
 	$c->start($i);
 	return $self->{site}->settle;
-}
-
-# Release 0.4.0 can damage a former primary by trimming it.  Every member that it has trimmed is suspected here.
-sub reclone_suspects
-{
-	my ($self, $report) = @_;
-	my $shop = $self->{shop};
-	for my $i (grep { $shop->node($_)->{postgres} } $shop->data_nodes)
-	{
-		next if substr($shop->log_of($i), $self->{log_checked}[$i] // 0) !~ /recovery must (?:restart after|forget)/;
-		$report->("reclone n$i, which release 0.4.0 has trimmed");
-		$self->tool([ 'switchover', 'n' . $self->successor ]) if $shop->await_primary == $i;
-		$self->{site}->settle;
-		$shop->sql($i, $_) for 'ALTER SYSTEM SET quantadb.priority = 0', 'SELECT pg_reload_conf()';
-		$self->tool([ 'reclone', "n$i", '--timeout=240' ], $i);
-		$self->{site}->settle;
-		$shop->sql($i, $_) for 'ALTER SYSTEM RESET quantadb.priority', 'SELECT pg_reload_conf()';
-		$self->{log_checked}[$i] = length $shop->log_of($i);
-	}
-	return;
 }
 
 sub expect_no_rows
@@ -470,7 +449,7 @@ sub expect_no_rows
 	return;
 }
 
-# Upgrades both clusters from 0.4.0, as docs/upgrade/quantadb.md and the changelog say.  Calls $between before each
+# Upgrades both clusters from 0.5.0, as docs/upgrade/quantadb.md and the changelog say.  Calls $between before each
 # member of the shop, and $report with what it does.
 sub upgrade
 {
@@ -479,20 +458,16 @@ sub upgrade
 	my @order = $self->{random}->shuffle($shop->all);
 	while (my @old = grep { $shop->node($_)->{postgres} } @order)
 	{
-		# Until it is recloned, a member that 0.4.0 has damaged would give the clients wrong answers.
-		$shop->on_primary('CHECKPOINT');
 		$between->();
-		$self->reclone_suspects($report);
 		my $p = $self->{site}->settle;
 		my ($i) = ((grep { $_ != $p } @old), $p);
-		die "n$i does not run 0.4.0" if version_of($shop, $i) ne '0.4.0';
+		die "n$i does not run 0.5.0" if version_of($shop, $i) ne '0.5.0';
 		$report->("upgrade n$i");
 		$self->tool([ 'switchover', 'n' . $self->successor ]) if $i == $p;
 		$self->{site}->settle;
-		$self->reclone_suspects($report);
 		$self->restart_upgraded($shop, $i);
 	}
-	die "n$_ still runs 0.4.0" for grep { version_of($shop, $_) eq '0.4.0' } $shop->all;
+	die "n$_ still runs 0.5.0" for grep { version_of($shop, $_) eq '0.5.0' } $shop->all;
 	$report->('update the extensions, and upgrade the peer');
 	$shop->on_primary('ALTER EXTENSION quantadb UPDATE');
 	$self->verify_members;

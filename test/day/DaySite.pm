@@ -49,7 +49,7 @@ quantadb.backup_interval = 4min
 quantadb.backup_verify_interval = 10min
 END
 my $pool = "quantadb.router_pool_size = 8\nquantadb.router_release_after = 3s\n";
-# Release 0.4.0 lacks these.  A pass over the WAL must begin before wal_keep_size has been written.
+# A pass over the WAL must begin before wal_keep_size has been written.
 my $scrub = "quantadb.scrub_rate = 64MB\nquantadb.scrub_interval = 3min\n";
 
 sub environment
@@ -62,8 +62,7 @@ sub environment
 sub settings_of
 {
 	my ($self, $i) = @_;
-	return ($region_of{$i} ? "quantadb.region = '$region_of{$i}'\n" : '') . ($i == ROUTER ? $pool : '')
-	  . ($self->shop->node($i)->{postgres} ? '' : $scrub);
+	return ($region_of{$i} ? "quantadb.region = '$region_of{$i}'\n" : '') . ($i == ROUTER ? $pool : '') . $scrub;
 }
 
 # Creates the servers.  With $postgres, the members of both clusters run that program of an earlier release.

@@ -209,7 +209,7 @@ begin_again() {
 	for n in 1 2 3 4; do on "$n" systemctl stop keepalived; done
 	on 4 systemctl stop "postgresql@$major-main"
 	control sed -i '/^    db4:/d' inventory.yml
-	set_variables <<<'{"quantadb_cluster_name": "old", "quantadb_version": "0.3.0", "quantadb_address": "",
+	set_variables <<<'{"quantadb_cluster_name": "old", "quantadb_version": "0.5.0", "quantadb_address": "",
 		"quantadb_backup": {}}'
 	refuses 'db1 is a member of another cluster'
 	has_rows 1 2 3
@@ -237,8 +237,8 @@ upgrade() {
 	on "${order[1]}" apt-mark hold "postgresql-$major-quantadb" >&2
 	fails "fatal: \[db${order[1]}\]"
 	expect "$version" status "${order[0]}" quantadb_version node
-	for n in "${order[1]}" "$primary"; do expect 0.3.0 status "$n" quantadb_version node; done
-	expect 0.3.0 ask 2 "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
+	for n in "${order[1]}" "$primary"; do expect 0.5.0 status "$n" quantadb_version node; done
+	expect 0.5.0 ask 2 "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
 	passed 'an upgrade stops at the first failure, before the primary'
 
 	# This is the state after an interruption between the installation and the restart.
@@ -250,7 +250,7 @@ upgrade() {
 		await "$version" ask "$n" "SELECT extversion FROM pg_extension WHERE extname = 'quantadb'"
 	done
 	has_rows 1 2 3
-	refuses 'does not downgrade' -e quantadb_version=0.3.0
+	refuses 'does not downgrade' -e quantadb_version=0.5.0
 	passed 'the next run completes it, and every member has the same rows as before'
 }
 

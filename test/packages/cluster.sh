@@ -5,7 +5,7 @@
 #	Prints TAP lines.  run.sh calls this in new network and mount namespaces.
 #
 #	apt		installs this release from the repository in /srv/repo
-#	upgrade	installs 0.3.0 from there, and upgrades one machine after another under routed sessions
+#	upgrade	installs 0.5.0 from there, and upgrades one machine after another under routed sessions
 #	source	expects that "make install" has been run
 #
 set -euo pipefail
@@ -54,7 +54,7 @@ check_sessions() {	# what they have been through
 upgrade_node() {	# node
 	on "$1" apt-get -qy upgrade >&2
 	on "$1" systemctl restart postgresql
-	await 1 ask "$1" "SELECT count(*) FROM pg_settings WHERE name = 'quantadb.warm_interval'"
+	await 1 ask "$1" "SELECT count(*) FROM pg_settings WHERE name = 'quantadb.read_if_marked'"
 	await_health
 }
 
@@ -66,7 +66,7 @@ upgrade_cluster() {
 	await_health
 	upgrade_node 1
 	ask 2 'ALTER EXTENSION quantadb UPDATE'
-	check_sessions '"apt upgrade" from 0.3.0'
+	check_sessions '"apt upgrade" from 0.5.0'
 }
 
 kill_primary() {
@@ -85,7 +85,7 @@ for n in "${nodes[@]}"; do
 	boot "$n"
 	case $way in
 	apt) on "$n" apt-get -qy install "postgresql-$major-quantadb" >&2 ;;
-	upgrade) on "$n" apt-get -qy install "postgresql-$major-quantadb=0.3.0" >&2 ;;
+	upgrade) on "$n" apt-get -qy install "postgresql-$major-quantadb=0.5.0" >&2 ;;
 	esac
 	configure "$n"
 done

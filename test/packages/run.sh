@@ -42,14 +42,14 @@ create_key() {
 }
 
 build_repository() {	# suite
-	local old=$roots/$1/src/build/0.3.0
+	local old=$roots/$1/src/build/0.5.0
 	make -s repo KEY="$state/key" REPO="$state/repo" SUITES="$1"
 	if ! compgen -G "$old/build/deb/*.deb" >/dev/null; then
 		mkdir -p "$old/build"
-		git archive 9f8592a | tar -x -C "$old"
+		git archive d12b2811 | tar -x -C "$old"
 		cp -r "$old"/../deps* "$old/build"
 		DEBIAN_LEVEL=deb test/scripts/in_debian.sh "$1" \
-			env DEB_CFLAGS_APPEND=-O0 DEB_CPPFLAGS_STRIP=-D_FORTIFY_SOURCE=2 make -s -C build/0.3.0 deb
+			env DEB_CFLAGS_APPEND=-O0 DEB_CPPFLAGS_STRIP=-D_FORTIFY_SOURCE=2 make -s -C build/0.5.0 deb
 	fi
 	cp "$old"/build/deb/postgresql-*-quantadb_*.deb "$state/repo/pool/$1"
 	make -s repo KEY="$state/key" REPO="$state/repo" SUITES=

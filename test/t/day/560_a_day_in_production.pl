@@ -1,4 +1,4 @@
-# A site that uses all features together (test/day/DaySite.pm) is upgraded from 0.4.0, and then goes through
+# A site that uses all features together (test/day/DaySite.pm) is upgraded from 0.5.0, and then goes through
 # faults and an operator's actions in a random order.  After each, it must recover without help.  A quiet
 # night follows, which shows leaks.  QUANTADB_MINUTES is the length, and QUANTADB_SEED decides the order.
 # QUANTADB_STEPS names steps that run instead, once each and in that order (docs/internals/testing.md).
@@ -25,10 +25,10 @@ use Test::More;
 use Time::HiRes qw(sleep time);
 use WorkLoad;
 
-my $old = ($ENV{QUANTADB_RELEASES} // '') . '/0.4.0/bin/postgres';
+my $old = ($ENV{QUANTADB_RELEASES} // '') . '/0.5.0/bin/postgres';
 QuantaPeers::skip_unless_supported();
 plan(skip_all => 'needs Django, SQLAlchemy and ActiveRecord') if !QuantaFrameworks::are_installed();
-plan(skip_all => 'release 0.4.0 needs the history of this checkout') if !-e $old;
+plan(skip_all => 'release 0.5.0 needs the history of this checkout') if !-e $old;
 QuantaBackup::skip_unless_supported();
 
 my $minutes = $ENV{QUANTADB_MINUTES} || 30;

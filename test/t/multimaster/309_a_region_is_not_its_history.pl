@@ -75,7 +75,6 @@ QuantaPeers::init_cluster($us, 'us');
 like(error_of('us', 'UPDATE pages SET n = n + 1'), $refusal, 'also as a new cluster');
 $us->becomes(sub { ($us->http(1, '/metrics'))[1] }, qr/^quantadb_read_only_shared_tables\S* 3$/m, 'a metric says so');
 $p->sql('us', "SELECT quantadb_resync_peer('eu')");
-$p->sql_becomes('us', "SELECT reason FROM quantadb_journal WHERE event = 'level'", qr/raised to 4/, 'the new cluster has a version that records forced switchovers');
 $p->sql_becomes('us', 'SELECT count(*) FROM orders', '2', 'its copy lacks that write');
 like(error_of('us', 'DELETE FROM orders'), $refusal, 'so the table still refuses writes');
 $p->sql('eu', 'ALTER TABLE orders DROP CONSTRAINT small');

@@ -1,5 +1,5 @@
-# A restored region is a new cluster, whose version does not record forced switchovers at first.  Its
-# shared tables refuse writes until it does, so the commits that such a switchover loses are noticed.
+# A restored region is a new cluster.  Its shared tables refuse writes until it has been resynchronized, and again
+# after a forced switchover, so the commits that such a switchover loses are noticed.
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
@@ -35,21 +35,12 @@ $eu->wait_for(sub { ($eu->sql_try(1, 'SELECT pg_is_in_recovery()'))[1] eq 'f' },
 QuantaPeers::init_cluster($eu, 'eu');
 $eu->join_copy($_, 1) for 2, 3;
 $eu->wait_complete;
-
-# ---- no running member knows the version of the third ----
-
-$eu->stop($_) for 3, 2, 1;
-$eu->start($_) for 1, 2;
-$eu->wait_for(sub { $eu->write_ok(1) || $eu->write_ok(2) }, 120, 'two members accept writes');
-like(error_of($resync), qr/could not raise the cluster version/, 'the resynchronization is refused');
-like(error_of('INSERT INTO t VALUES (2)'), $refusal, 'and so are writes');
-$eu->start(3);
-$eu->wait_complete;
+like(error_of('INSERT INTO t VALUES (2)'), $refusal, 'writes are refused');
 $p->sql('eu', $resync);
 $p->converge;
 $p->sql('eu', 'INSERT INTO t VALUES (2)');
 $p->converge;
-$p->all_are($keys, '1 2', 'both succeed when the member is back');
+$p->all_are($keys, '1 2', 'they succeed after the resynchronization');
 
 # ---- a forced switchover to a replica that lags ----
 

@@ -25,8 +25,6 @@ sub peek
 
 $c->sql(1, $_) for 'CREATE TABLE t (x int)', q{SELECT pg_create_physical_replication_slot('physical', true)};
 create(1, 'first');
-$c->sql_becomes(3, q{SELECT count(*) FROM quantadb_journal WHERE event = 'level' AND reason ~ 'to [3-9]'}, 1,
-	'a logical slot makes the cluster record its losses');
 
 # ---- a forced promotion of a replica that lags ----
 $c->wait_replayed(3, 1);

@@ -1,7 +1,9 @@
-# Runs 145_upgrade_from_0_1_0.pl starting from release 0.3.0, which the runner builds in QUANTADB_RELEASES.
+# A cluster of release 0.3.0 is stopped, and started with this build.  It keeps its rows, settings and interfaces,
+# and on PostgreSQL 16 and later its shared tables.
 use strict;
 use warnings;
-use FindBin;
+use QuantaRelease;
+use Test::More;
 
-local $ENV{QUANTADB_FROM} = '0.3.0';
-do "$FindBin::Bin/145_upgrade_from_0_1_0.pl" or die $@ || $!;
+QuantaRelease->new($ENV{QUANTADB_RELEASES}, '0.3.0')->stop_install_and_start;
+done_testing();

@@ -1,7 +1,8 @@
-# Runs 145_upgrade_from_0_1_0.pl starting from release 0.2.0, which the runner builds in QUANTADB_RELEASES.
+# A cluster of release 0.2.0 is stopped, and started with this build.  It keeps its rows, settings and interfaces.
 use strict;
 use warnings;
-use FindBin;
+use QuantaRelease;
+use Test::More;
 
-local $ENV{QUANTADB_FROM} = '0.2.0';
-do "$FindBin::Bin/145_upgrade_from_0_1_0.pl" or die $@ || $!;
+QuantaRelease->new($ENV{QUANTADB_RELEASES}, '0.2.0')->stop_install_and_start;
+done_testing();

@@ -1,0 +1,242 @@
+# QuantaRelease.pm
+#	Clusters that an earlier release has created, and what must survive their upgrade.
+#
+#	my $old = QuantaRelease->new($ENV{QUANTADB_RELEASES}, VERSION);
+#	my $c = $old->new_cluster(n => 3);
+#	$old->fill($c); ...; $old->update_extension($c, 1); $old->check_contents($c, 1);
+#
+# The runner builds the releases that a test names, if the test mentions QUANTADB_RELEASES.
+package QuantaRelease;
+
+use strict;
+use warnings;
+use Cwd qw(abs_path);
+use JSON::PP;
+use QuantaCluster;
+use QuantaPeers;
+use Test::More;
+
+# Skips the test if the release is not available.
+sub new
+{
+	my ($class, $directory, $version) = @_;
+	my $bindir = ($directory // '') . "/$version/bin";
+	plan(skip_all => "release $version needs the history of this checkout, and a PostgreSQL version that it supports")
+	  if !-e "$bindir/postgres";
+	return bless { version => $version, bindir => $bindir }, $class;
+}
+
+sub postgres { my ($self) = @_; return "$self->{bindir}/postgres" }
+
+# From here on, a node runs this release unless its entry "postgres" is deleted.
+sub take_over
+{
+	my ($self, $c) = @_;
+	my $library = abs_path(QuantaCluster::run_ok("$self->{bindir}/pg_config", '--pkglibdir') =~ s{\n}{/quantadb.so}r);
+	delete $c->{postgres};
+	$c->node($_)->{postgres} = $self->postgres for $c->all;
+	like(QuantaCluster::slurp('/proc/' . $c->postmaster(1) . '/maps'), qr{\Q$library\E}, "n1 runs $self->{version}");
+	return $c;
+}
+
+sub new_cluster
+{
+	my ($self, %args) = @_;
+	return $self->take_over(QuantaCluster->new_cluster(%args, postgres => $self->postgres));
+}
+
+# The cluster version, as this node's journal has it.
+sub cluster_version
+{
+	my ($c, $i) = @_;
+	my (undef, $journal) = $c->http($i, '/cluster/journal');
+	return (sort { $b <=> $a } 1, $journal =~ /cluster version raised to (\d+)/g)[0];
+}
+
+# ---- interfaces ----
+
+# All keys of a JSON value, with their paths.
+sub keys_of
+{
+	my ($value, $place) = @_;
+	return map { keys_of($_, "$place\[]") } @$value if ref $value eq 'ARRAY';
+	return () unless ref $value eq 'HASH';
+	return map { ("$place.$_", keys_of($value->{$_}, "$place.$_")) } keys %$value;
+}
+
+# The interfaces that a server offers to programs, as a list of names.
+sub interface
+{
+	my ($c, $i) = @_;
+	my %there = map { $_ => 1 } split(/\n/, $c->sql($i, q{
+		SELECT 'function ' || p.oid::regprocedure || ' returns ' || pg_get_function_result(p.oid)
+		  FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid AND e.extname = 'quantadb' AND d.deptype = 'e'
+		  JOIN pg_proc p ON d.classid = 'pg_proc'::regclass AND p.oid = d.objid WHERE p.prorettype <> 'record'::regtype
+		UNION ALL SELECT 'function ' || p.oid::regprocedure || ' shows ' || n
+		  FROM pg_proc p, unnest(p.proargnames, p.proargmodes) AS a(n, m) WHERE p.proname LIKE 'quantadb%' AND m IN ('t', 'o')
+		UNION ALL SELECT 'function ' || proname || ' takes ' || pg_get_function_identity_arguments(oid) || ', at least ' || pronargs - pronargdefaults
+		  FROM pg_proc WHERE proname LIKE 'quantadb%' AND pronargs > 0
+		UNION ALL SELECT 'column ' || attrelid::regclass || '.' || attname || ' ' || format_type(atttypid, atttypmod)
+		  FROM pg_attribute WHERE attrelid::regclass::text LIKE 'quantadb%' AND attnum > 0
+		UNION ALL SELECT 'setting ' || name FROM pg_settings WHERE name LIKE 'quantadb.%'}));
+	for my $path (qw(/ /primary /leader /read-write /replica /read-only /health /cluster/health /liveness /readiness
+		/cluster/status /cluster/nodes /cluster/journal), '/cluster/rehearse?node=n2')
+	{
+		my ($code, $body) = $c->http($i, $path, '-H', 'Accept: application/json');
+		$there{"path $path answers $code"} = 1;
+		$there{"key $path$_"} = 1 for keys_of(eval { decode_json($body) }, '');
+	}
+	my (undef, $metrics) = $c->http($i, '/metrics');
+	$there{"metric $_"} = 1 for $metrics =~ /^(quantadb_\w+)/mg;
+	return %there;
+}
+
+# Node 1 must be the primary, as it was in fill().
+sub check_interface
+{
+	my ($self, $c, $name) = @_;
+	my %now = interface($c, 1);
+
+	# No manual has shown these functions.  Their views remain.
+	my $internal = qr/^function quantadb_get_(?:nodes|router|router_statistics|routed_sessions)\(/;
+	return is(join("\n", sort grep { !$now{$_} && !/$internal/ } keys %{ $self->{interface} }), '', $name);
+}
+
+sub update_extension
+{
+	my ($self, $c, $i) = @_;
+	my $versions = q{SELECT installed_version = default_version FROM pg_available_extensions WHERE name = 'quantadb'};
+	is($c->sql($i, $versions), 'f', "the extension of $self->{version} is installed");
+	$c->sql($i, 'ALTER EXTENSION quantadb UPDATE');
+	return is($c->sql($i, $versions), 't', 'ALTER EXTENSION UPDATE works');
+}
+
+# ---- contents ----
+
+my $contents = <<'SQL';
+SELECT (SELECT md5(string_agg(d::text, chr(10) ORDER BY x)) FROM dense d), (SELECT sum(x) FROM plain),
+	(SELECT value FROM quantadb_settings WHERE name = 'max_lag_on_failover'), current_setting('temp_buffers')
+SQL
+
+# This raises the cluster version to 3.  Call it before fill().
+sub share_parameter
+{
+	my ($c) = @_;
+	$c->sql(1, q{SELECT quantadb_alter_system('temp_buffers', '9MB')});
+	return $c->sql_becomes(1, 'SHOW temp_buffers', '9MB', 'the cluster has a shared parameter');
+}
+
+# Stores rows and settings.  Node 1 must be the primary.
+sub fill
+{
+	my ($self, $c) = @_;
+	$c->sql(1, 'CREATE TABLE plain AS SELECT generate_series(1, 1000) AS x;
+		CREATE TABLE dense (x int, t text) USING quantadb;
+		INSERT INTO dense SELECT i, repeat(i::text, 9) FROM generate_series(1, 5000) i;
+		DELETE FROM dense WHERE x % 7 = 0');
+	$c->sql(1, q{SELECT quantadb_set('max_lag_on_failover', '64MB')});
+	$self->{contents} = $c->sql(1, $contents);
+	return;
+}
+
+sub note_interface { my ($self, $c) = @_; return $self->{interface} = { interface($c, 1) } }
+
+sub check_contents
+{
+	my ($self, $c, $i) = @_;
+	return $c->sql_becomes($i, $contents, $self->{contents}, "n$i has the rows and settings of $self->{version}");
+}
+
+sub check_updates
+{
+	my ($self, $c, $i) = @_;
+	$c->sql($i, q{UPDATE dense SET t = 'new' WHERE x % 3 = 0});
+	return is($c->sql($i, q{SELECT * FROM quantadb_check('dense')}), '', 'its table is sound after updates');
+}
+
+# ---- shared tables ----
+
+my $shared_rows = q{SELECT string_agg(k || v || n, ' ' ORDER BY k) FROM shared};
+
+# The regions are cut apart at the end, each with changes that the other lacks.
+sub share_tables
+{
+	my ($p) = @_;
+	$p->sql_all(q{CREATE TABLE shared (k int PRIMARY KEY, v text, n bigint NOT NULL);
+		INSERT INTO shared SELECT generate_series(1, 3), 'a', 0;
+		SELECT quantadb_share('shared', 'latest', counters => '{n}')}, timeout => 300);
+	$p->converge;
+	$p->cut('eu', 'us');
+	$p->sql('us', q{UPDATE shared SET v = 'late' WHERE k = 2});
+	$p->sql('eu', 'DELETE FROM shared WHERE k = 2');
+	$p->sql_all('UPDATE shared SET v = quantadb_local_region(), n = n + 1 WHERE k = 1');
+	return;
+}
+
+sub check_shared_tables
+{
+	my ($p) = @_;
+	my $us = $p->cluster('us');
+	$us->stop(1) or die 'could not stop the other region';
+	delete $us->{postgres};
+	$us->start(1);
+	$us->wait_for(sub { $us->write_ok(1) }, 120, 'the other region accepts writes');
+	$p->sql('us', 'ALTER EXTENSION quantadb UPDATE');
+	$p->sql_all('ALTER EXTENSION quantadb_multimaster UPDATE', timeout => 300);
+	$p->heal;
+	$p->converge;
+	$p->all_are($shared_rows, '1us2 3a0', 'changes from before the upgrade are merged by their stored versions');
+	$p->sql_all('UPDATE shared SET n = n + 1 WHERE k = 3');
+	$p->converge;
+	return $p->all_are($shared_rows, '1us2 3a2', 'and new ones replicate');
+}
+
+# ---- an upgrade with downtime ----
+
+sub await_writable
+{
+	my ($c, @nodes) = @_;
+	my $p;
+	$c->wait_for(sub { ($p) = grep { $c->write_ok($_) } @nodes }, 120, 'a member accepts writes');
+	return $p;
+}
+
+# All members are stopped, and started with this build.  Node 3 stops early and starts late, so it replays WAL and a
+# Raft log that the release wrote, and the others must work at the cluster version of the release meanwhile.
+sub stop_install_and_start
+{
+	my ($self) = @_;
+	my $regions = $self->{version} ge '0.3.0' && QuantaCluster::server_version() >= 16
+	  && QuantaPeers->new_peers(members => { eu => 3 }, postgres => $self->postgres);
+	my $c = $regions ? $self->take_over($regions->cluster('eu')) : $self->new_cluster(n => 3);
+	share_parameter($c) if $self->{version} ge '0.3.0';
+	$self->fill($c);
+	$self->note_interface($c);
+	share_tables($regions) if $regions;
+
+	$c->stop($_) or die "could not stop n$_" for 3, 1;
+	$c->start(1);
+	my $p = await_writable($c, 1, 2);
+	$c->sql($p, 'UPDATE dense SET t = t WHERE x % 5 = 0');
+	my $version = cluster_version($c, $p);
+	$c->stop($_) or die "could not stop n$_" for $p, 3 - $p;
+
+	delete $c->node($_)->{postgres} for $c->all;
+	$c->start($_) for 1, 2;
+	$p = await_writable($c, 1, 2);
+	$self->update_extension($c, $p);
+	is(cluster_version($c, $p), $version, "the cluster works at version $version while a member is down");
+	$c->start(3);
+	$c->becomes(sub { cluster_version($c, $_) }, 6, "n$_ has cluster version 6") for $c->all;
+	$c->wait_complete;
+	check_shared_tables($regions) if $regions;
+	$self->check_contents($c, $_) for $c->all;
+
+	$c->promote(1) if $c->await_primary != 1;
+	await_writable($c, 1);
+	$c->wait_complete;
+	$self->check_interface($c, "all that $self->{version} offered still exists");
+	return $self->check_updates($c, 1);
+}
+
+1;
