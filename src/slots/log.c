@@ -35,6 +35,7 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/file.h"
+#include "base/datadir/listing.h"
 #include "core/wal/slots.h"
 #include "slots/internal.h"
 
@@ -120,16 +121,15 @@ has_file(const QdbSlotList *list, const char *name)
 static void
 collect_mappings(QdbSlotList *list, XLogRecPtr from)
 {
-	DIR		   *dir = AllocateDir("pg_logical/mappings");
-	struct dirent *entry;
+	QdbListing	dir = {"pg_logical/mappings"};
 	int			capacity = list->nfiles;
 
-	while ((entry = ReadDir(dir, "pg_logical/mappings")) != NULL)
+	while (qdb_next_name(&dir))
 	{
 		char		name[QDB_SLOT_FILE_NAME];
 		uint32		n[6];
 
-		if (sscanf(entry->d_name, LOGICAL_REWRITE_FORMAT, &n[0], &n[1], &n[2], &n[3], &n[4], &n[5]) != 6 ||
+		if (sscanf(dir.name, LOGICAL_REWRITE_FORMAT, &n[0], &n[1], &n[2], &n[3], &n[4], &n[5]) != 6 ||
 			(((uint64) n[2]) << 32 | n[3]) < from)
 			continue;
 		if (list->nfiles >= capacity)
@@ -137,10 +137,9 @@ collect_mappings(QdbSlotList *list, XLogRecPtr from)
 			capacity = list->nfiles + 16;
 			list->files = repalloc(list->files, capacity * sizeof(QdbSlotFile));
 		}
-		snprintf(name, sizeof(name), "mappings/%s", entry->d_name);
+		snprintf(name, sizeof(name), "mappings/%s", dir.name);
 		read_file(list, name);
 	}
-	FreeDir(dir);
 }
 
 /*

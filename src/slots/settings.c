@@ -24,6 +24,7 @@
 
 #include "base/datadir/file.h"
 #include "base/datadir/former_identity.h"
+#include "base/datadir/listing.h"
 #include "server/slots.h"
 #include "slots/internal.h"
 
@@ -58,16 +59,12 @@ raise_setting(const char *name, const char *value)
 static int
 count_slots(const QdbSlotList *list)
 {
-	DIR		   *dir = AllocateDir("pg_replslot");
-	const struct dirent *entry;
+	/* An interrupted clone can have renamed the directory. */
+	QdbListing	dir = {"pg_replslot", QDB_LOG_FAILURE,.may_be_absent = true};
 	int			n = list->nslots;
 
-	/* An interrupted clone can have renamed the directory. */
-	if (dir == NULL && errno == ENOENT)
-		return n;
-	while ((entry = ReadDirExtended(dir, "pg_replslot", LOG)) != NULL)
-		n += strchr(entry->d_name, '.') == NULL && qdb_slot_in_list(list, entry->d_name) == NULL;
-	FreeDir(dir);
+	while (qdb_next_name(&dir))
+		n += strchr(dir.name, '.') == NULL && qdb_slot_in_list(list, dir.name) == NULL;
 	return n;
 }
 
@@ -132,18 +129,15 @@ creates_slots_of(const QdbSlotList *list)
 static bool
 has_logical_slot(void)
 {
-	DIR		   *dir = AllocateDir("pg_replslot");
-	const struct dirent *entry;
+	QdbListing	dir = {"pg_replslot", QDB_LOG_FAILURE,.may_be_absent = true};
 	QdbSlotOnDisk file;
 	bool		found = false;
 
-	if (dir == NULL && errno == ENOENT)
-		return false;
-	while (!found && (entry = ReadDirExtended(dir, "pg_replslot", LOG)) != NULL)
-		found = strchr(entry->d_name, '.') == NULL &&
-			qdb_read_file(psprintf("pg_replslot/%s/state", entry->d_name), &file, sizeof(file)) == sizeof(file) &&
+	while (!found && qdb_next_name(&dir))
+		found = strchr(dir.name, '.') == NULL &&
+			qdb_read_file(psprintf("%s/state", dir.path), &file, sizeof(file)) == sizeof(file) &&
 			file.data.persistency == RS_PERSISTENT && file.data.database != InvalidOid;
-	FreeDir(dir);
+	(void) qdb_end_listing(&dir);
 	return found;
 }
 
