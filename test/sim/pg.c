@@ -504,21 +504,21 @@ struct BackgroundWorkerHandle
 };
 
 bool
-qdb_start_worker(const QdbWorker *worker, BackgroundWorkerHandle **handle)
+qdb_start_worker(QdbWorker *worker)
 {
 	static BackgroundWorkerHandle started;
 
-	*handle = &started;
+	worker->handle = &started;
 	sim_resync_start(sim.current, DatumGetInt32(worker->arg));
 	return true;
 }
 
 bool
-qdb_worker_is_running(BackgroundWorkerHandle **handle)
+qdb_worker_is_running(QdbWorker *worker)
 {
 	if (!sim.current->resync.running)
-		*handle = NULL;
-	return *handle != NULL;
+		worker->handle = NULL;
+	return worker->handle != NULL;
 }
 
 /* ---- WAL positions ---- */
