@@ -363,9 +363,7 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
 	peer->told_boot = peer->boot;
 	peer->lost_floor = (beat->features & QDB_FEATURE_LOST_FLOOR) != 0;
-	peer->serves_pages = (beat->features & QDB_FEATURE_PAGES) != 0;
 	peer->our_port = (beat->features & QDB_FEATURE_PORT_MASK) >> QDB_FEATURE_PORT_SHIFT;
-	peer->compares = (beat->features & QDB_FEATURE_COMPARE) != 0;
 	peer->wants_upstream = (beat->flags & QDB_BEAT_WANTS_UPSTREAM) != 0;
 	peer->primary_heard_us = beat->primary_age_us < (uint64) qdb_co.now_us ?
 		qdb_co.now_us - (int64) beat->primary_age_us : 0;

@@ -98,13 +98,10 @@ typedef struct QdbPeer
 	uint64		caught_up[QDB_MAX_MEMBERS];
 
 	/* config.c */
-	bool		compares;		/* takes QDB_FRAME_COMPARE */
 	bool		lacks_ca_key;
 	QdbConfigSent config_sent;
 	uint32		differences;	/* digest of their names; 0 none */
 	int64		differences_due_us; /* for the journal; 0: it has them */
-
-	bool		serves_pages;	/* it takes QDB_FRAME_PAGE */
 
 	/* Probes of the PostgreSQL ports. */
 	QdbPortReport its_port;		/* our result */
