@@ -366,6 +366,7 @@ note_waiting(const QdbLeaderView *view)
 void
 qdb_leader_turn(void)
 {
+	static bool has_applied_log = false;
 	QdbLeaderView view;
 	QdbAction	action;
 	bool		leads = qdb_is_raft_leader();
@@ -383,6 +384,9 @@ qdb_leader_turn(void)
 	else if (!leads && qdb_co.was_leader)
 		ereport(LOG, (errmsg("[raft] Transitioning to FOLLOWER state")));
 	qdb_co.was_leader = leads;
+
+	/* After a start the state is a snapshot, which can have the current primary but lack its going to sleep. */
+	has_applied_log |= qdb_raft_is_settled(qdb_co.raft);
 	if (!leads)
 	{
 		const QdbPeer *transferee = qdb_mesh_peer(qdb_raft_transferee(qdb_co.raft));
@@ -393,7 +397,7 @@ qdb_leader_turn(void)
 		return;
 	}
 	qdb_raft_reconcile(qdb_co.raft);
-	if (pending || qdb_co.now_us < next_decision_us || qdb_co.state->epoch == 0)
+	if (pending || qdb_co.now_us < next_decision_us || !has_applied_log || qdb_co.state->epoch == 0)
 		return;
 	qdb_build_view(&view);
 	action = qdb_failover_decide(qdb_co.state, &view);
