@@ -259,7 +259,9 @@ sim_note_learner_wait(SimNode * node)
 	if (members != sim.ghost.learner_members)
 		sim.ghost.awaits_learner = 0;
 	sim.ghost.learner_members = members;
-	if (sim.ghost.awaits_learner == 0 && !node->shared->copies.ignores_learners)
+
+	/* Before its gate opens, a node may wait only because it has not looked for a promise yet. */
+	if (sim.ghost.awaits_learner == 0 && node->shared->seat.open_epoch != 0 && !node->shared->copies.ignores_learners)
 	{
 		sim.ghost.awaits_learner = node->disk.identity.member;
 		sim.ghost.learner_from = node->released;
