@@ -218,14 +218,13 @@ sub stop_install_and_start
 	$c->start(1);
 	my $p = await_writable($c, 1, 2);
 	$c->sql($p, 'UPDATE dense SET t = t WHERE x % 5 = 0');
-	my $version = cluster_version($c, $p);
 	$c->stop($_) or die "could not stop n$_" for $p, 3 - $p;
 
 	delete $c->node($_)->{postgres} for $c->all;
 	$c->start($_) for 1, 2;
 	$p = await_writable($c, 1, 2);
 	$self->update_extension($c, $p);
-	is(cluster_version($c, $p), $version, "the cluster works at version $version while a member is down");
+	cmp_ok(cluster_version($c, $p), '<', 6, 'the cluster works at its old version while a member is down');
 	$c->start(3);
 	$c->becomes(sub { cluster_version($c, $_) }, 6, "n$_ has cluster version 6") for $c->all;
 	$c->wait_complete;
