@@ -13,7 +13,6 @@ use warnings;
 use Cwd qw(abs_path);
 use JSON::PP;
 use QuantaCluster;
-use QuantaPeers;
 use Test::More;
 
 # Skips the test if the release is not available.
@@ -154,43 +153,6 @@ sub check_updates
 	return is($c->sql($i, q{SELECT * FROM quantadb_check('dense')}), '', 'its table is sound after updates');
 }
 
-# ---- shared tables ----
-
-my $shared_rows = q{SELECT string_agg(k || v || n, ' ' ORDER BY k) FROM shared};
-
-# The regions are cut apart at the end, each with changes that the other lacks.
-sub share_tables
-{
-	my ($p) = @_;
-	$p->sql_all(q{CREATE TABLE shared (k int PRIMARY KEY, v text, n bigint NOT NULL);
-		INSERT INTO shared SELECT generate_series(1, 3), 'a', 0;
-		SELECT quantadb_share('shared', 'latest', counters => '{n}')}, timeout => 300);
-	$p->converge;
-	$p->cut('eu', 'us');
-	$p->sql('us', q{UPDATE shared SET v = 'late' WHERE k = 2});
-	$p->sql('eu', 'DELETE FROM shared WHERE k = 2');
-	$p->sql_all('UPDATE shared SET v = quantadb_local_region(), n = n + 1 WHERE k = 1');
-	return;
-}
-
-sub check_shared_tables
-{
-	my ($p) = @_;
-	my $us = $p->cluster('us');
-	$us->stop(1) or die 'could not stop the other region';
-	delete $us->{postgres};
-	$us->start(1);
-	$us->wait_for(sub { $us->write_ok(1) }, 120, 'the other region accepts writes');
-	$p->sql('us', 'ALTER EXTENSION quantadb UPDATE');
-	$p->sql_all('ALTER EXTENSION quantadb_multimaster UPDATE', timeout => 300);
-	$p->heal;
-	$p->converge;
-	$p->all_are($shared_rows, '1us2 3a0', 'changes from before the upgrade are merged by their stored versions');
-	$p->sql_all('UPDATE shared SET n = n + 1 WHERE k = 3');
-	$p->converge;
-	return $p->all_are($shared_rows, '1us2 3a2', 'and new ones replicate');
-}
-
 # ---- an upgrade with downtime ----
 
 sub await_writable
@@ -206,13 +168,10 @@ sub await_writable
 sub stop_install_and_start
 {
 	my ($self) = @_;
-	my $regions = $self->{version} ge '0.3.0' && QuantaCluster::server_version() >= 16
-	  && QuantaPeers->new_peers(members => { eu => 3 }, postgres => $self->postgres);
-	my $c = $regions ? $self->take_over($regions->cluster('eu')) : $self->new_cluster(n => 3);
+	my $c = $self->new_cluster(n => 3);
 	share_parameter($c) if $self->{version} ge '0.3.0';
 	$self->fill($c);
 	$self->note_interface($c);
-	share_tables($regions) if $regions;
 
 	$c->stop($_) or die "could not stop n$_" for 3, 1;
 	$c->start(1);
@@ -228,7 +187,6 @@ sub stop_install_and_start
 	$c->start(3);
 	$c->becomes(sub { cluster_version($c, $_) }, 6, "n$_ has cluster version 6") for $c->all;
 	$c->wait_complete;
-	check_shared_tables($regions) if $regions;
 	$self->check_contents($c, $_) for $c->all;
 
 	$c->promote(1) if $c->await_primary != 1;

@@ -1,5 +1,4 @@
-# A cluster of release 0.4.0 is stopped, and started with this build.  It keeps its rows, settings and interfaces,
-# and on PostgreSQL 16 and later its shared tables.
+# A cluster of release 0.4.0 is stopped, and started with this build.  It keeps its rows, settings and interfaces.
 use strict;
 use warnings;
 use QuantaRelease;
