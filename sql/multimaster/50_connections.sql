@@ -7,6 +7,12 @@ CREATE FUNCTION quantadb_mm.cluster(OUT id text, OUT name text, OUT async bool)
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_cluster' LANGUAGE C;
 COMMENT ON FUNCTION quantadb_mm.cluster() IS 'ID, name and durability of this server''s cluster';
 
+-- At a low cluster version, a forced switchover would not change quantadb_mm.place().  After an upgrade, the version
+-- stays low for as long as a member is down.
+CREATE FUNCTION quantadb_mm.raise_level() RETURNS void
+AS 'MODULE_PATHNAME', 'qdb_sql_raise_level_0_4' LANGUAGE C;
+COMMENT ON FUNCTION quantadb_mm.raise_level() IS 'raise the cluster version to that of this extension';
+
 CREATE FUNCTION quantadb_mm.conninfo(conninfo text, dbname text, tag text) RETURNS text
 AS 'MODULE_PATHNAME', 'qdb_sql_peer_conninfo' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.conninfo(text, text, text) IS 'complete a connection string for a peer';

@@ -278,6 +278,7 @@ DECLARE
 		WHERE name = peer AND place IS DISTINCT FROM quantadb_mm.place());
 BEGIN
 	PERFORM quantadb_mm.check_subscriber(peer, theirs);
+	PERFORM quantadb_mm.raise_level();		-- a restored region has peers, but a new cluster
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.accept(%L)', here));
 	PERFORM quantadb_mm.query(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L)', here));
 	PERFORM quantadb_mm.query_on_abort(peer, conninfo, format('SELECT quantadb_mm.drop_slots(%L, %L)', here, slot));
@@ -364,6 +365,7 @@ BEGIN
 			HINT = 'Pass the name that quantadb_local_region() returns on the peer.';
 	END IF;
 	conninfo := quantadb_mm.conninfo(conninfo, current_database(), '');
+	PERFORM quantadb_mm.raise_level();
 	LOCK quantadb_mm.peers IN SHARE ROW EXCLUSIVE MODE;
 	theirs := quantadb_mm.check_peer(name, conninfo);
 	SELECT * INTO known FROM quantadb_mm.peers p WHERE p.name = quantadb_add_peer.name;

@@ -193,7 +193,7 @@ raise_level(uint32 minimum)
 		qdb_run_command(&command, "raise the cluster version");
 }
 
-/* quantadb_mm.raise_level() of 0.4.0 and 0.5.0, which the released update scripts name. */
+/* quantadb_mm.raise_level(): multi-master replication depends on QdbState.forced_epoch. */
 Datum
 qdb_sql_raise_level_0_4(PG_FUNCTION_ARGS)
 {

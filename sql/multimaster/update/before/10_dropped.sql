@@ -1,3 +1,2 @@
 DROP FUNCTION quantadb_mm.check_totals(quantadb_mm.tables, bool, jsonb);
-DROP FUNCTION quantadb_mm.raise_level();
 DROP FUNCTION quantadb_mm.send_copy(text, text);
