@@ -70,7 +70,7 @@ look_at_store(QdbStore *store)
 		store->epoch = qdb_followed_epoch(&store->timeline);
 }
 
-void
+bool
 qdb_store_refresh(void)
 {
 	QdbStore	now;
@@ -78,22 +78,22 @@ qdb_store_refresh(void)
 
 	look_at_store(&now);
 	if (now.epoch == qdb_store.epoch && now.replica == qdb_store.replica)
-		return;
+		return false;
 	for (int i = 0; i < qdb_nstreams; i++)
 	{
 		if (qdb_streams[i].serve != NULL && !qdb_streams[i].closing)
 			qdb_stream_refuse(&qdb_streams[i], true, "the primary or the role of this node has changed");
 	}
-	qdb_stop_reading_wal();
 	qdb_history_free(&qdb_store.history);
 	qdb_store = now;
 	qdb_store.history = (QdbHistory) {0};
 	if (now.epoch == 0)
-		return;
+		return true;
 	(void) qdb_restore_history(now.timeline, true);
 	old = MemoryContextSwitchTo(TopMemoryContext);
 	qdb_store.history = qdb_require_history(now.timeline);
 	MemoryContextSwitchTo(old);
+	return true;
 }
 
 XLogRecPtr

@@ -21,9 +21,8 @@
 #ifndef QDB_CORE_ROUTER_ROUTE_H
 #define QDB_CORE_ROUTER_ROUTE_H
 
-#include "core/state/state.h"
+#include "core/state/level.h"
 
-#define QDB_OLDEST_RELEASE "0.5.0"
 #define QDB_ROUTE_OPTION		"_pq_.quantadb_router_1"
 #define QDB_ROUTE_ALPN			"\021quantadb-router-2"
 #define QDB_ROUTE_OFFERS		"quantadb-router-3"
