@@ -49,6 +49,7 @@ PG_FUNCTION_INFO_V1(qdb_sql_set);
 PG_FUNCTION_INFO_V1(qdb_sql_last_commit_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_wait_for_lsn);
 PG_FUNCTION_INFO_V1(qdb_sql_raise_level_0_4);
+PG_FUNCTION_INFO_V1(qdb_sql_reach_level);
 
 void
 qdb_require_loaded(void)
@@ -198,6 +199,14 @@ Datum
 qdb_sql_raise_level_0_4(PG_FUNCTION_ARGS)
 {
 	raise_level(4);
+	PG_RETURN_VOID();
+}
+
+/* For the update scripts of the extension. */
+Datum
+qdb_sql_reach_level(PG_FUNCTION_ARGS)
+{
+	raise_level((uint32) PG_GETARG_INT32(0));
 	PG_RETURN_VOID();
 }
 

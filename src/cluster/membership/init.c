@@ -107,8 +107,8 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_lease_turn();
 	qdb_become_member();
 	qdb_wake_streamer();
-	/* In the log, this precedes every command of the caller. */
-	(void) qdb_ask_level(QDB_OLDEST_LEVEL);
+	/* A new cluster has no upgrade to take back.  In the log, this precedes every command of the caller. */
+	(void) qdb_ask_level(QDB_LEVEL);
 	ereport(LOG, (errmsg("[cluster] node \"%s\" is the first member of cluster %s",
 						 qdb_co.self.name, qdb_co.self.cluster_id)));
 	qdb_answer_request((int) slot, 1, qdb_co.self.cluster_id);

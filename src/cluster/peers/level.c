@@ -5,8 +5,8 @@
  *		(core/state/level.h).
  *
  * The oldest supported level is reached as soon as possible.  A higher one is
- * asked for only when a feature needs it, so that an upgrade can be rolled
- * back until then.
+ * asked for by a new cluster, by the update of the extension, and when a
+ * feature needs it.  An upgrade can be rolled back until then.
  *
  */
 #include "postgres.h"

@@ -99,6 +99,8 @@ $c->wait_for(sub { $c->state(1) eq 'primary' && $c->write_ok(1) }, 60, 'n1 is pr
 $c->wait_complete;
 $old->check_interface($c, 'the new library offers all that the release did, before the extension is updated');
 $old->update_extension($c, 1);
+$c->becomes(sub { QuantaRelease::cluster_version($c, $_) }, 7, "the update raises the cluster version on n$_")
+  for $c->all;
 $old->check_interface($c, 'and afterwards');
 $c->teardown;
 
