@@ -53,6 +53,9 @@ typedef struct QdbFeature
 	/* In the coordinator (cluster/part.h). */
 	const struct QdbCoordinatorPart *coordinator;
 
+	/* In the streamer: where other members' requests go.  shmem_startup sets the variable (net/service.h). */
+	struct QdbService *const *service;
+
 	/* In the HTTP worker (http/http.h).  The last route has no path. */
 	const struct QdbHttpRoute *routes;
 	void		(*put_metrics) (StringInfo out, const struct QdbStatus *status);

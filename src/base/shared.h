@@ -62,6 +62,7 @@ typedef struct QdbProgress
 typedef struct QdbPeerStatus
 {
 	uint64		member;			/* 0: slot unused */
+	uint64		boot;			/* the one that was admitted last (I16) */
 	bool		connected;
 	bool		failing;		/* cannot serve clients */
 	bool		reserved;		/* elected only as a last resort, e.g. for damage */

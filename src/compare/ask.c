@@ -15,6 +15,8 @@
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 
+#include "net/ask.h"
+
 /* Beyond the wait for replay, so that a member can say why it has failed. */
 #define GRACE_MS	5000
 #define POLL_MS		100
@@ -36,25 +38,25 @@ qdb_begin_asking(const QdbRun *run)
 		qdb_nap(POLL_MS, PG_WAIT_EXTENSION);
 		LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	}
-	if (shared->caller != NULL)
+	if (shared->has_run)
 	{
 		LWLockRelease(qdb_shared->state_lock);
 		ereport(ERROR, (errcode(ERRCODE_OBJECT_IN_USE), errmsg("quantadb_verify() is already running on this node")));
 	}
-	shared->caller = MyLatch;
+	shared->has_run = true;
 	shared->background_pid = run->is_background ? MyProcPid : 0;
-	for (int i = 0; i < run->nmembers; i++)
-		shared->members[i] = run->members[i].member->id;
 	LWLockRelease(qdb_shared->state_lock);
+	qdb_watch_queue(qdb_compare_service, QDB_TO_ASKER);
 }
 
 void
 qdb_end_asking(int code, Datum arg)
 {
+	qdb_close_request_connections();
+	qdb_unwatch_queue(qdb_compare_service, QDB_TO_ASKER);
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	qdb_shared_compare->caller = NULL;
+	qdb_shared_compare->has_run = false;
 	qdb_shared_compare->background_pid = 0;
-	qdb_shared_compare->awaited = qdb_shared_compare->unsent = 0;
 	LWLockRelease(qdb_shared->state_lock);
 }
 
@@ -78,20 +80,51 @@ qdb_rest_until(int64 until_us)
 		qdb_nap(left_us / 1000 + 1, PG_WAIT_EXTENSION);
 }
 
-/* Returns the members whose answers have not arrived. */
+/* Returns the members whose answers are still missing. */
 static QdbMemberSet
-await_answers(int64 deadline_us)
+take_answers(QdbRun *run, QdbMemberSet awaited)
 {
-	for (;;)
-	{
-		QdbMemberSet awaited;
+	QdbCompareMessage answer;
+	QdbMessage	message;
 
-		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-		awaited = qdb_shared_compare->awaited;
-		LWLockRelease(qdb_shared->state_lock);
-		if (awaited == 0 || qdb_now_us() > deadline_us)
-			return awaited;
-		qdb_nap(POLL_MS, PG_WAIT_EXTENSION);
+	while (qdb_receive_answer(qdb_compare_service, &message))
+	{
+		if (!qdb_compare_decode(message.payload, message.length, &answer) || !answer.is_answer ||
+			answer.id != run->request.id)
+			continue;
+		qdb_foreach_in_set(i, awaited)
+		{
+			if (run->members[i].member->id != message.member)
+				continue;
+			run->members[i].answer = answer;
+			awaited &= ~QDB_ONLY(i);
+		}
+	}
+	return awaited;
+}
+
+/* Nothing is sent twice.  A member whose answer does not arrive has failed. */
+static void
+await_answers(QdbRun *run, QdbMemberSet awaited)
+{
+	int64		deadline_us = qdb_now_us() + ((int64) run->timeout_ms + GRACE_MS) * 1000;
+
+	while ((awaited = take_answers(run, awaited)) != 0)
+	{
+		qdb_foreach_in_set(i, awaited)
+		{
+			QdbCompareMessage *answer = &run->members[i].answer;
+			const char *why = qdb_now_us() > deadline_us ? "timed out waiting for the node to answer" :
+				qdb_why_no_answer(run->members[i].member->id);
+
+			if (why == NULL)
+				continue;
+			*answer = (QdbCompareMessage) {.failed = true};
+			strlcpy(answer->text, why, sizeof(answer->text));
+			awaited &= ~QDB_ONLY(i);
+		}
+		if (awaited != 0)
+			qdb_wait_for_answers(POLL_MS);
 	}
 }
 
@@ -108,35 +141,33 @@ note_progress(QdbCompareMessage *request, const QdbCompareMessage *answer)
 static QdbMemberSet
 exchange(QdbRun *run, QdbMemberSet members)
 {
-	QdbSharedCompare *shared = qdb_shared_compare;
 	QdbMemberSet succeeded = 0;
 	QdbMemberSet own = 0;
-	QdbMemberSet late;
+	QdbMessage	message;
 
 	/* A run in the background would otherwise occupy two of the primary's worker slots for hours. */
 	if (run->is_background && !qdb_task_reads_catalog(run->request.task))
 		own = members & QDB_THE_PRIMARY;
 	run->request.id++;
-	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	shared->request = run->request;
-	shared->awaited = shared->unsent = members & ~own;
-	LWLockRelease(qdb_shared->state_lock);
-	qdb_wake_coordinator();
+
+	/* This notices a connection that has broken since the previous request. */
+	(void) take_answers(run, 0);
+	qdb_encode_compare_message(&run->request, &message);
+	qdb_foreach_in_set(i, members & ~own)
+	{
+		message.member = run->members[i].member->id;
+		qdb_send_request(qdb_compare_service, &message);
+	}
 	if (own != 0)
 	{
 		run->members[0].answer = run->request;
 		qdb_answer_in_this_process(&run->members[0].answer);
 	}
-	late = await_answers(qdb_now_us() + ((int64) run->timeout_ms + GRACE_MS) * 1000);
+	await_answers(run, members & ~own);
 	qdb_foreach_in_set(i, members)
 	{
-		QdbCompareMessage *answer = &run->members[i].answer;
+		const QdbCompareMessage *answer = &run->members[i].answer;
 
-		/* An answer that has arrived does not change until the next request. */
-		if (late & QDB_ONLY(i))
-			*answer = (QdbCompareMessage) {.failed = true,.text = "timed out waiting for the node to answer"};
-		else if ((own & QDB_ONLY(i)) == 0)
-			*answer = shared->answers[i];
 		if (answer->failed)
 			continue;
 		succeeded |= QDB_ONLY(i);

@@ -4,8 +4,8 @@
  *		Comparison of the members' tables: what its processes share.
  *
  * The backend that runs quantadb_verify(), on any member, sends one request at a time to
- * some members (run.h).  The coordinators carry requests and answers (relay.c).  On each
- * member, a worker that is started on demand answers (worker.c).  The primary also
+ * some members (run.h, net/service.h).  On each member, the coordinator starts a worker
+ * (relay.c), which answers (worker.c).  The primary also
  * runs a comparison by itself (schedule.c, background.c).
  *
  *-------------------------------------------------------------------------
@@ -13,7 +13,7 @@
 #ifndef QDB_COMPARE_H
 #define QDB_COMPARE_H
 
-#include "base/base.h"
+#include "net/service.h"
 #include "core/compare/message.h"
 
 #define QDB_XACTS_PER_PAGE		(BLCKSZ * 4)
@@ -50,22 +50,11 @@ typedef struct QdbSharedCompare
 	QdbCompareProgress progress;
 	bool		background_has_succeeded;	/* in its last process */
 	pid_t		background_pid; /* if it is the caller, or else 0 */
-
-	/* The run on this node.  Members are indexed as in its QdbRun. */
-	Latch	   *caller;			/* NULL if there is none */
-	uint64		members[QDB_MAX_MEMBERS];
-	QdbMemberSet unsent;
-	QdbMemberSet awaited;
-	QdbCompareMessage request;
-	QdbCompareMessage answers[QDB_MAX_MEMBERS];
-
-	/* The request that this node's worker is to replace with an answer. */
-	Latch	   *worker;
-	uint64		job_member;		/* who has asked; 0 if there is no job */
-	QdbCompareMessage job;
+	bool		has_run;		/* by any process of this node */
 } QdbSharedCompare;
 
 extern QdbSharedCompare *qdb_shared_compare;
+extern QdbService *qdb_compare_service;
 
 /* ---- relay.c ---- */
 extern const struct QdbCoordinatorPart qdb_compare_part;
@@ -74,6 +63,10 @@ extern const struct QdbCoordinatorPart qdb_compare_part;
 extern void qdb_schedule_comparison(void);
 
 /* ---- shared.c ---- */
+extern void qdb_encode_compare_message(const QdbCompareMessage *contents, QdbMessage *message);
+
+/* Overwrites the payload of the request.  "failure" is NULL if the task has succeeded. */
+extern void qdb_send_compare_answer(QdbMessage *request, QdbCompareMessage *answer, const char *failure);
 extern void qdb_load_compare_progress(void);
 extern QdbCompareProgress qdb_compare_progress(void);
 extern void qdb_set_compare_progress(QdbCompareProgress progress, bool saves_now);

@@ -28,21 +28,20 @@ static void
 shmem_request(void)
 {
 	RequestAddinShmemSpace(sizeof(QdbSharedCompare));
+	qdb_request_service_shmem();
 }
 
-/* The messages stay untouched, and so take no memory until they are used. */
 static void
 shmem_startup(void)
 {
 	bool		found;
 
+	qdb_compare_service = qdb_attach_service("quantadb compare queues", QDB_FRAME_COMPARE);
 	qdb_shared_compare = ShmemInitStruct("quantadb compare", sizeof(QdbSharedCompare), &found);
 	if (found)
 		return;
-	memset(qdb_shared_compare, 0, offsetof(QdbSharedCompare, request));
+	memset(qdb_shared_compare, 0, sizeof(QdbSharedCompare));
 	pg_atomic_init_u64(&qdb_shared_compare->stays_until_us, 0);
-	qdb_shared_compare->worker = NULL;
-	qdb_shared_compare->job_member = 0;
 	qdb_load_compare_progress();
 	qdb_load_differs_mark();
 }
@@ -60,6 +59,7 @@ const QdbFeature qdb_compare_feature = {
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
 	.coordinator = &qdb_compare_part,
+	.service = &qdb_compare_service,
 	.put_metrics = put_metrics,
 	.why_mark_refuses = qdb_why_differs_mark_refuses,
 	.pages_differ = qdb_copies_differ,

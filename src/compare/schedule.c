@@ -90,7 +90,7 @@ qdb_schedule_comparison(void)
 		next_start_us = qdb_co.now_us + (has_succeeded ? GAP_US : Max(at_most_interval(RETRY_US), GAP_US));
 		was_started = false;
 	}
-	if (qdb_co.now_us < next_start_us || !may_compare() || qdb_shared_compare->caller != NULL)
+	if (qdb_co.now_us < next_start_us || !may_compare() || qdb_shared_compare->has_run)
 		return;
 	next_start_us = qdb_co.now_us + USECS_PER_SEC;
 	standbys = identify_standbys();

@@ -20,6 +20,29 @@
 #define SAVE_US			(5 * USECS_PER_SEC)
 
 QdbSharedCompare *qdb_shared_compare = NULL;
+QdbService *qdb_compare_service = NULL;
+
+void
+qdb_encode_compare_message(const QdbCompareMessage *contents, QdbMessage *message)
+{
+	message->length = QDB_COMPARE_BYTES;
+	if (!qdb_compare_encode(contents, message->payload, &message->length))
+		elog(ERROR, "could not encode a message of task %d", contents->task);
+}
+
+void
+qdb_send_compare_answer(QdbMessage *request, QdbCompareMessage *answer, const char *failure)
+{
+	answer->is_answer = true;
+	answer->failed = failure != NULL;
+	if (failure != NULL)
+	{
+		answer->nitems = 0;
+		strlcpy(answer->text, failure, sizeof(answer->text));
+	}
+	qdb_encode_compare_message(answer, request);
+	qdb_put_message(qdb_compare_service, request->reply_to, request);
+}
 
 static uint32
 checksum(const QdbCompareProgress *progress)

@@ -32,37 +32,44 @@
 /* A primary that is to be cloned ends its sessions, so the caller first gets time to report. */
 #define REPORT_US		(1000 * 1000)
 
+static QdbMessage request;
 static QdbCompareMessage job;
 static bool has_job = false;
 static char last_error[QDB_REASON_SIZE] = "the worker has exited";
 static emit_log_hook_type next_log_hook = NULL;
 
+/* A member that asks again no longer waits for its earlier request. */
+static bool
+is_abandoned(void)
+{
+	return has_job && qdb_has_request_from(qdb_compare_service, request.member);
+}
+
 static bool
 take_job(void)
 {
-	QdbSharedCompare *shared = qdb_shared_compare;
-
-	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	shared->worker = MyLatch;
-	has_job = shared->job_member != 0 && !shared->job.is_answer;
-	if (has_job)
-		job = shared->job;
-	LWLockRelease(qdb_shared->state_lock);
-	return has_job;
+	while (qdb_take_message(qdb_compare_service, QDB_TO_WORKER, &request))
+	{
+		has_job = qdb_compare_decode(request.payload, request.length, &job) && !job.is_answer;
+		if (has_job && !is_abandoned())
+			return true;
+	}
+	return has_job = false;
 }
 
 static void
-put_answer(void)
+put_answer(const char *failure)
 {
-	QdbSharedCompare *shared = qdb_shared_compare;
-
-	job.is_answer = true;
 	has_job = false;
-	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	if (shared->job.id == job.id)
-		shared->job = job;
-	LWLockRelease(qdb_shared->state_lock);
-	qdb_wake_coordinator();
+	qdb_send_compare_answer(&request, &job, failure);
+}
+
+static void
+pause_job(long ms)
+{
+	qdb_nap(ms, PG_WAIT_EXTENSION);
+	if (is_abandoned())
+		proc_exit(0);
 }
 
 /* A failure to connect is FATAL, and so cannot be caught. */
@@ -79,16 +86,9 @@ static void
 leave(int code, Datum arg)
 {
 	LWLockReleaseAll();
+	qdb_unwatch_queue(qdb_compare_service, QDB_TO_WORKER);
 	if (has_job)
-	{
-		job.failed = true;
-		strlcpy(job.text, last_error, sizeof(job.text));
-		put_answer();
-	}
-	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
-	if (qdb_shared_compare->worker == MyLatch)
-		qdb_shared_compare->worker = NULL;
-	LWLockRelease(qdb_shared->state_lock);
+		put_answer(last_error);
 }
 
 /* Is this node's WAL a prefix of that of the epoch's primary (I3)?  Only then can positions be compared. */
@@ -126,7 +126,7 @@ await_position(void)
 			ereport(ERROR, (errmsg("the node is not streaming")));
 		if ((qdb_now_us() - began_us) / 1000 > job.replay_wait_ms)
 			ereport(ERROR, (errmsg("timed out waiting for replay to reach %X/%X", LSN_FORMAT_ARGS(job.position))));
-		qdb_nap(Min(1 + (qdb_now_us() - began_us) / 20000, MAX_POLL_MS), PG_WAIT_EXTENSION);
+		pause_job(Min(1 + (qdb_now_us() - began_us) / 20000, MAX_POLL_MS));
 	}
 }
 
@@ -138,7 +138,7 @@ await_commits(void)
 	VirtualTransactionId *committing = GetVirtualXIDsDelayingChkpt(&count, DELAY_CHKPT_START);
 
 	while (count > 0 && HaveVirtualXIDsDelayingChkpt(committing, count, DELAY_CHKPT_START))
-		qdb_nap(1, PG_WAIT_EXTENSION);
+		pause_job(1);
 	pfree(committing);
 }
 
@@ -243,6 +243,7 @@ qdb_compare_main(Datum arg)
 	next_log_hook = emit_log_hook;
 	qdb_replace_log_hook(note_error);
 	before_shmem_exit(leave, 0);
+	qdb_watch_queue(qdb_compare_service, QDB_TO_WORKER);
 	CreateAuxProcessResourceOwner();
 	while (qdb_shared->workers.coordinator_pid == DatumGetInt32(arg) && (qdb_now_us() - busy_us) / 1000 < IDLE_MS)
 	{
@@ -253,7 +254,7 @@ qdb_compare_main(Datum arg)
 			continue;
 		}
 		perform_job();
-		put_answer();
+		put_answer(NULL);
 		if (job.task == QDB_COMPARE_RECLONE)
 		{
 			pg_usleep(REPORT_US);

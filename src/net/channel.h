@@ -49,6 +49,12 @@ extern bool qdb_listen(const char *addresses, int port, int *fds, int *n, int ma
  */
 extern QdbChannel *qdb_channel_connect(const char *host, int port);
 
+/*
+ * The same, but the channel fails unless the peer has that member's certificate.  Frames
+ * can be queued at once: they are sent only after this check, which takes state_lock.
+ */
+extern QdbChannel *qdb_channel_connect_member(const char *cluster_id, uint64 member, const char *host, int port);
+
 /* The same for a joiner, which has a key, and the hash of the authority to trust. */
 extern QdbChannel *qdb_channel_join(const char *host, int port, EVP_PKEY *key, const uint8 *ca_hash);
 

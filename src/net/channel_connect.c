@@ -113,7 +113,7 @@ go_out(QdbChannel *channel)
 }
 
 static QdbChannel *
-connect_to(const char *host, int port, SSL *ssl, const char *why)
+connect_to(const char *cluster_id, uint64 member, const char *host, int port, SSL *ssl, const char *why)
 {
 	QdbChannel *channel = new_channel(-1, QDB_CHANNEL_CONNECTING);
 
@@ -124,6 +124,8 @@ connect_to(const char *host, int port, SSL *ssl, const char *why)
 	}
 	strlcpy(channel->host, host, sizeof(channel->host));
 	channel->port = port;
+	channel->member = member;
+	strlcpy(channel->cluster_id, cluster_id, sizeof(channel->cluster_id));
 	if (!qdb_plaintext())
 		qdb_channel_start_tls(channel, ssl, why);
 	if (channel->state != QDB_CHANNEL_FAILED)
@@ -132,12 +134,18 @@ connect_to(const char *host, int port, SSL *ssl, const char *why)
 }
 
 QdbChannel *
-qdb_channel_connect(const char *host, int port)
+qdb_channel_connect_member(const char *cluster_id, uint64 member, const char *host, int port)
 {
 	const char *why = "";
 	SSL		   *ssl = qdb_plaintext() ? NULL : qdb_tls_connect(&why);
 
-	return connect_to(host, port, ssl, why);
+	return connect_to(cluster_id, member, host, port, ssl, why);
+}
+
+QdbChannel *
+qdb_channel_connect(const char *host, int port)
+{
+	return qdb_channel_connect_member("", 0, host, port);
 }
 
 QdbChannel *
@@ -146,7 +154,7 @@ qdb_channel_join(const char *host, int port, EVP_PKEY *key, const uint8 *ca_hash
 	const char *why = "";
 	SSL		   *ssl = qdb_plaintext() ? NULL : qdb_tls_join(key, ca_hash, &why);
 
-	return connect_to(host, port, ssl, why);
+	return connect_to("", 0, host, port, ssl, why);
 }
 
 QdbChannel *

@@ -20,6 +20,8 @@ struct QdbChannel
 	int			fd;				/* -1: its host is still looked up */
 	char		host[QDB_HOST_SIZE];	/* of an outgoing one */
 	int			port;
+	uint64		member;			/* who must be there; 0: the caller judges */
+	char		cluster_id[QDB_CLUSTER_ID_SIZE];
 	QdbChannelState state;
 	char		error[160];
 	int			connect_errno;

@@ -193,11 +193,17 @@ qdb_channel_shake_hands(QdbChannel *channel)
 		rc = SSL_do_handshake(channel->ssl);
 		if (rc == 1)
 		{
+			const char *why = NULL;
+
 			channel->handshaking = channel->handshake_writes = false;
-			if (qdb_tls_read_peer(channel->ssl, &channel->peer))
+			if (!qdb_tls_read_peer(channel->ssl, &channel->peer))
+				why = "the peer did not present a certificate";
+			else if (channel->member != 0)
+				why = qdb_judge_member(&channel->peer, channel->cluster_id, channel->member);
+			if (why == NULL)
 				channel->state = QDB_CHANNEL_UP;
 			else
-				qdb_channel_fail(channel, "the peer did not present a certificate", 0);
+				qdb_channel_fail(channel, why, 0);
 			return;
 		}
 		error = SSL_get_error(channel->ssl, rc);

@@ -62,6 +62,7 @@ shmem_request(void)
 {
 	RequestAddinShmemSpace(sizeof(QdbSharedRepair));
 	RequestAddinShmemSpace(sizeof(QdbSharedZero));
+	qdb_request_service_shmem();
 }
 
 static void
@@ -70,6 +71,7 @@ shmem_startup(void)
 	bool		found;
 
 	qdb_attach_zero_check();
+	qdb_page_service = qdb_attach_service("quantadb repair queues", QDB_FRAME_PAGE);
 	qdb_shared_repair = ShmemInitStruct("quantadb repair", sizeof(QdbSharedRepair), &found);
 	if (found)
 		return;
@@ -127,6 +129,7 @@ const QdbFeature qdb_repair_feature = {
 	.shmem_startup = shmem_startup,
 	.before_resync = before_resync,
 	.coordinator = &part,
+	.service = &qdb_page_service,
 	.put_metrics = put_metrics,
 	.why_tables_are_wrong = qdb_why_file_is_short,
 };

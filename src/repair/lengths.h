@@ -59,7 +59,7 @@ extern bool qdb_lengths_need_worker(void);
 extern bool qdb_lengths_tick(void);
 
 /* ---- no_copy.c ---- */
-extern void qdb_take_losses(const QdbPageMail *mail);
+extern void qdb_take_losses(QdbPageMail *mail);
 extern bool qdb_all_lack_same_blocks(const QdbLengths *lengths);
 extern bool qdb_invalidate_lost_blocks(const QdbLength *length);
 

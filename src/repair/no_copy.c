@@ -19,6 +19,7 @@
 #include "storage/fd.h"
 
 #include "base/datadir/damage.h"
+#include "net/ask.h"
 #include "server/buffer_table.h"
 
 /* The digest that each slot of the mesh has last sent, or 0. */
@@ -43,17 +44,8 @@ digest_losses(const QdbLengths *lengths)
 	return count << 32 | crc;
 }
 
-static void
-send_losses(uint32 peers, uint64 digest, bool is_reply)
-{
-	QdbPageMail mail = {peers, {QDB_PAGE_LOSSES, digest, qdb_shared_repair->first_unexplained, 1, is_reply}};
-
-	qdb_put_page_mail(&qdb_shared_repair->outbox, &mail);
-	qdb_wake_coordinator();
-}
-
 void
-qdb_take_losses(const QdbPageMail *mail)
+qdb_take_losses(QdbPageMail *mail)
 {
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
@@ -63,7 +55,10 @@ qdb_take_losses(const QdbPageMail *mail)
 
 	/* This member has resumed its work, but the other one has missed its last message. */
 	if (mail->message.position == 0 && mail->message.serial == qdb_shared_repair->accepted_losses)
-		send_losses(mail->peers, mail->message.serial, true);
+	{
+		mail->message.position = 1;
+		qdb_reply_to_page_mail(mail);
+	}
 }
 
 bool
@@ -71,10 +66,11 @@ qdb_all_lack_same_blocks(const QdbLengths *lengths)
 {
 	uint64		digest = digest_losses(lengths);
 	uint32		peers = qdb_shared_repair->peers;
+	QdbPageMail mail = {peers, {QDB_PAGE_LOSSES, digest, qdb_shared_repair->first_unexplained, 1}};
 
 	if (digest == 0 || peers == 0)
 		return false;
-	send_losses(peers, digest, false);
+	qdb_send_page_mail(&mail, qdb_send_request);
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		if ((peers & (1U << i)) != 0 && losses_of[i] != digest)

@@ -1,51 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * queues.c
- *		The worker's queues in shared memory.
+ *		The queue of reports for the worker, in shared memory.
  *
- * A full queue drops what is added.  Requests are repeated until they are answered, and
- * a page is reported whenever a read fails.
+ * A full queue drops what is added.  A page is reported whenever a read fails.
  *
  *-------------------------------------------------------------------------
  */
 #include "repair/repair.h"
 
 QdbSharedRepair *qdb_shared_repair = NULL;
-
-static uint32
-queue_length(const QdbPageQueue *queue)
-{
-	uint32		length;
-
-	SpinLockAcquire(&qdb_shared->mutex);
-	length = queue->head - queue->tail;
-	SpinLockRelease(&qdb_shared->mutex);
-	return length;
-}
-
-/* Each queue has one writer and one reader. */
-void
-qdb_put_page_mail(QdbPageQueue *queue, const QdbPageMail *mail)
-{
-	if (queue_length(queue) == QDB_PAGE_QUEUE)
-		return;
-	queue->mail[queue->head % QDB_PAGE_QUEUE] = *mail;
-	SpinLockAcquire(&qdb_shared->mutex);
-	queue->head++;
-	SpinLockRelease(&qdb_shared->mutex);
-}
-
-bool
-qdb_take_page_mail(QdbPageQueue *queue, QdbPageMail *mail)
-{
-	if (queue_length(queue) == 0)
-		return false;
-	*mail = queue->mail[queue->tail % QDB_PAGE_QUEUE];
-	SpinLockAcquire(&qdb_shared->mutex);
-	queue->tail++;
-	SpinLockRelease(&qdb_shared->mutex);
-	return true;
-}
 
 /* Returns the value of "settled" to wait for. */
 uint64

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * relay.c
- *		Start the worker when it is needed, and carry its messages.
+ *		Start the worker when it is needed, and relay the messages that do not use the streamer.
  *
  * Process: coordinator, which must not wait for a disk or a buffer itself.
  *
@@ -12,7 +12,7 @@
 #include "datatype/timestamp.h"
 
 #include "base/monitor/consistency.h"
-#include "cluster/peers/peers.h"
+#include "cluster/peers/relay.h"
 #include "repair/zero.h"
 
 #define RESTART_US		100000
@@ -21,19 +21,14 @@
 
 int			qdb_scrub_interval_s = SECS_PER_DAY;
 
-static QdbPageMail mail;
-
 void
 qdb_receive_page(QdbPeer *peer, const QdbFrame *frame)
 {
-	if (!qdb_page_message_decode(frame->payload, frame->length, &mail.message))
-		return;
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		mail.peers = 1U << i;
-		if (qdb_mesh_slot(i) == peer && (qdb_shared_repair->peers & mail.peers) != 0 && !qdb_take_zero_answer(&mail))
-			qdb_put_page_mail(&qdb_shared_repair->inbox, &mail);
-	}
+	QdbPageMail mail = {qdb_peer_bit(peer->member)};
+
+	if (mail.peers != 0 && qdb_page_message_decode(frame->payload, frame->length, &mail.message) &&
+		!qdb_take_zero_answer(&mail))
+		qdb_relay_from_peer(qdb_page_service, QDB_TO_WORKER, peer, frame);
 }
 
 static void
@@ -56,22 +51,6 @@ publish_peers(void)
 	}
 	qdb_shared_repair->peers = peers;
 	qdb_shared_repair->reachable = reachable;
-}
-
-/* If a message is lost, the request is repeated. */
-static void
-send_mail(const QdbPageMail *out)
-{
-	uint8		buf[QDB_PAGE_MESSAGE_BYTES];
-	uint32		length = sizeof(buf);
-
-	if (!qdb_page_message_encode(&out->message, buf, &length))
-		return;
-	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
-	{
-		if ((out->peers & qdb_shared_repair->reachable & (1U << i)) != 0)
-			(void) qdb_mesh_send(qdb_mesh_slot(i)->member, QDB_FRAME_PAGE, buf, length);
-	}
 }
 
 static bool
@@ -107,15 +86,14 @@ qdb_page_relay_tick(void)
 	if (qdb_is_witness())
 		return;
 	publish_peers();
-	while (qdb_take_page_mail(&shared->outbox, &mail))
-		send_mail(&mail);
-	qdb_zero_questions_tick(send_mail);
+	qdb_relay_to_peers(qdb_page_service);
+	qdb_zero_questions_tick();
 	has_slow_work = wants_scrub() || shared->unrepaired != 0;
 	SpinLockAcquire(&qdb_shared->mutex);
-	has_work = shared->inbox.head != shared->inbox.tail || shared->reported != shared->taken;
+	has_work = shared->reported != shared->taken;
 	latch = shared->latch;
 	SpinLockRelease(&qdb_shared->mutex);
-	has_work = has_work || qdb_lengths_need_worker();
+	has_work = has_work || qdb_has_messages(qdb_page_service, QDB_TO_WORKER) || qdb_lengths_need_worker();
 	if (has_work && latch != NULL)
 		SetLatch(latch);
 	if (qdb_worker_is_running(&worker) || latch != NULL)

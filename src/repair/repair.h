@@ -5,8 +5,8 @@
  *
  * A process that fails to read a page reports it (detect.c), and so does the scrub (scrub.c).
  * The worker "quantadb pages" follows each suspect page until it is sound (suspects.c), and
- * answers the requests of other members (source.c).  The coordinator starts the worker when there
- * is work, and carries its messages (relay.c).  core/repair/page_repair.h explains why a copy
+ * answers the requests of other members (source.c, mail.c).  The coordinator starts the worker when
+ * there is work (relay.c).  core/repair/page_repair.h explains why a copy
  * has the right version, and stored.c why it can be written.
  *
  * PostgreSQL reports no error for a file that has lost its end; see lengths.h for that.  Nor does it for a page
@@ -20,7 +20,7 @@
 #ifndef QDB_REPAIR_REPAIR_H
 #define QDB_REPAIR_REPAIR_H
 
-#include "base/base.h"
+#include "net/service.h"
 
 #include "common/relpath.h"
 #include "storage/bufpage.h"
@@ -30,7 +30,6 @@
 #include "core/repair/page_repair.h"
 #include "repair/catalog.h"
 
-#define QDB_PAGE_QUEUE		32
 #define QDB_PAGE_REPORTS	64
 #define QDB_CHECK_BLOCKS	32	/* in one read */
 
@@ -44,14 +43,8 @@ typedef struct QdbPageMail
 {
 	uint32		peers;			/* the recipients, or the sender */
 	QdbPageMessage message;
+	QdbRecipient reply_to;		/* if it was received */
 } QdbPageMail;
-
-typedef struct QdbPageQueue
-{
-	uint32		head;
-	uint32		tail;
-	QdbPageMail mail[QDB_PAGE_QUEUE];
-} QdbPageQueue;
 
 /* The format of quantadb/scrub. */
 typedef struct QdbScrubProgress
@@ -63,12 +56,9 @@ typedef struct QdbScrubProgress
 	uint32		crc;
 } QdbScrubProgress;
 
-/* Protected by qdb_shared->mutex, except for the atomics and the mail. */
+/* Protected by qdb_shared->mutex, except for the atomics. */
 typedef struct QdbSharedRepair
 {
-	QdbPageQueue inbox;
-	QdbPageQueue outbox;
-
 	/* Any process adds reports; the worker takes and settles them. */
 	QdbPageId	reports[QDB_PAGE_REPORTS];
 	uint64		reported;
@@ -146,11 +136,16 @@ qdb_is_map_page(const QdbPageId *page)
 
 /* ---- queues.c ---- */
 extern QdbSharedRepair *qdb_shared_repair;
-extern void qdb_put_page_mail(QdbPageQueue *queue, const QdbPageMail *mail);
-extern bool qdb_take_page_mail(QdbPageQueue *queue, QdbPageMail *mail);
 extern uint64 qdb_report_page(const QdbPageId *page);
 extern bool qdb_take_page_report(QdbPageId *page);
 extern void qdb_request_scrub(void);
+
+/* ---- mail.c ---- */
+extern QdbService *qdb_page_service;
+extern uint32 qdb_peer_bit(uint64 member);
+extern void qdb_send_page_mail(const QdbPageMail *mail, void (*send) (QdbService *service, QdbMessage *message));
+extern void qdb_reply_to_page_mail(const QdbPageMail *mail);
+extern bool qdb_take_page_mail(QdbPageMail *mail);
 
 /* ---- stored.c ---- */
 extern void qdb_install_truncation_watch(void);

@@ -87,7 +87,10 @@ fill_answer(QdbPageMessage *message)
 void
 qdb_answer_page_request(QdbPageMail *mail)
 {
+	bool		wants_header = mail->message.position == QDB_ANY_POSITION;
+
 	mail->message.kind = fill_answer(&mail->message);
-	qdb_put_page_mail(&qdb_shared_repair->outbox, mail);
-	qdb_wake_coordinator();
+	if (wants_header && mail->message.kind == QDB_PAGE_COPY)
+		mail->message.kind = QDB_PAGE_HEADER;
+	qdb_reply_to_page_mail(mail);
 }

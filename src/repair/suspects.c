@@ -23,6 +23,7 @@
 
 #include "base/datadir/damage.h"
 #include "base/datadir/file.h"
+#include "net/ask.h"
 
 #define MAX_SUSPECTS	2048
 #define MAX_ACTIVE		8		/* so that the answers fit the queues */
@@ -311,8 +312,7 @@ ask(Suspect *suspect, const QdbPagePosition *own, bool is_due)
 		/* The standbys have to replay up to here. */
 		if (own->is_primary)
 			XLogFlush(facts->found_at);
-		qdb_put_page_mail(&qdb_shared_repair->outbox, &mail);
-		qdb_wake_coordinator();
+		qdb_send_page_mail(&mail, qdb_send_request);
 	}
 
 	/* That wait is short, and ends by itself. */

@@ -16,7 +16,8 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/resowner.h"
-#include "utils/wait_event.h"
+
+#include "net/ask.h"
 
 #define BUSY_MS			5
 #define IDLE_MS			200
@@ -59,7 +60,7 @@ take_mail(void)
 	QdbPageMail mail;
 	int			n = 0;
 
-	for (; n < QDB_PAGE_QUEUE && qdb_take_page_mail(&qdb_shared_repair->inbox, &mail); n++)
+	for (; n < QDB_QUEUE_LENGTH && qdb_take_page_mail(&mail); n++)
 	{
 		if (mail.message.kind == QDB_PAGE_REQUEST)
 			qdb_answer_page_request(&mail);
@@ -68,6 +69,10 @@ take_mail(void)
 		else
 			qdb_take_page_answer(&mail);
 	}
+
+	/* What a connection has already read would end no wait. */
+	if (n == QDB_QUEUE_LENGTH)
+		SetLatch(MyLatch);
 	return n > 0;
 }
 
@@ -125,7 +130,7 @@ qdb_pages_main(Datum arg)
 			(qdb_now_us() - started_us > SCRUB_US || (scrub_ms < 0 && qdb_now_us() - used_us > LINGER_US)))
 			break;
 		wait_ms = qdb_count_fresh_suspects() > 0 ? BUSY_MS : IDLE_MS;
-		qdb_nap(scrub_ms < 0 ? wait_ms : Min(scrub_ms, wait_ms), PG_WAIT_EXTENSION);
+		qdb_wait_for_answers(scrub_ms < 0 ? wait_ms : Min(scrub_ms, wait_ms));
 	}
 	qdb_save_scrub_progress();
 	proc_exit(0);

@@ -95,8 +95,7 @@ extern bool qdb_block_is_all_visible(const QdbOpenSegment *segment, BlockNumber 
 extern XLogRecPtr qdb_neighbor_lsn(const QdbOpenSegment *segment, BlockNumber block);
 
 /* ---- zero_ask.c ---- */
-typedef void (*QdbSendPageMail) (const QdbPageMail *mail);
-extern void qdb_zero_questions_tick(QdbSendPageMail send);
+extern void qdb_zero_questions_tick(void);
 extern bool qdb_take_zero_answer(const QdbPageMail *mail);
 
 #endif							/* QDB_REPAIR_ZERO_H */

@@ -3,14 +3,16 @@
  * zero_ask.c
  *		Ask the other members about pages of zeros.
  *
- * The requests are those of a repair, but for any position.  They need no worker on this member, because parallel
- * queries can have taken all slots.
+ * The requests are those of a repair, but for any position, and an answer has only the page's header.  The coordinator
+ * asks over its own connections, because the reader cannot open one, and parallel queries can have taken all slots.
  *
  * Process: coordinator.
  *
  *-------------------------------------------------------------------------
  */
 #include "repair/zero.h"
+
+#include "cluster/peers/relay.h"
 
 /* Tells these requests from those of the worker, whose serials are times. */
 #define SERIAL_MARK		(UINT64CONST(1) << 62)
@@ -31,7 +33,6 @@ static int	reviewed = 0;		/* its place in the memory */
 static int64 next_review_us = 0;
 static QdbZeroMembers members;
 static TimeLineID timeline = 0;
-static QdbSendPageMail send_mail;
 
 static bool
 is_open(const Inquiry *inquiry)
@@ -73,7 +74,7 @@ send_requests(Inquiry *inquiry, uint8 pages)
 	for (int i = 0; i < QDB_ZERO_GROUP; i++, mail.message.page.block++)
 	{
 		if (qdb_has_page(pages, i))
-			send_mail(&mail);
+			qdb_send_page_mail(&mail, qdb_send_to_peer);
 	}
 }
 
@@ -185,11 +186,10 @@ continue_review(void)
 }
 
 void
-qdb_zero_questions_tick(QdbSendPageMail send)
+qdb_zero_questions_tick(void)
 {
 	if (!qdb_shared_zero->has_unsettled && !qdb_shared_zero->is_stalled && qdb_shared_zero->question.began_us == 0)
 		return;
-	send_mail = send;
 	update_members();
 	serve_reader();
 	continue_review();
@@ -213,7 +213,7 @@ qdb_take_zero_answer(const QdbPageMail *mail)
 		return true;
 	if (answer->position >= question->about.position)
 		members.behind &= ~mail->peers;
-	memcpy(page.data, answer->bytes, SizeOfPageHeaderData);
+	memcpy(page.data, answer->bytes, QDB_PAGE_HEADER_BYTES);
 	qdb_add_zero_answer(&question->answers[i], question->about.position, mail->peers, answer, PageGetLSN(page.data),
 						qdb_now_us() - question->began_us);
 	qdb_wake_coordinator();

@@ -14,11 +14,9 @@
 #include "base/datadir/history_copy.h"
 #include "base/epoch_record.h"
 #include "core/state/input.h"
-#include "net/channel.h"
 #include "resync/fetch.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
-#include "storage/latch.h"
 #include "utils/guc.h"
 #include "server/wait_event.h"
 
@@ -126,50 +124,6 @@ qdb_fetch_close(QdbFetch *fetch)
 	pfree(fetch);
 }
 
-static void
-wait_channel(QdbChannel *channel, int timeout_ms)
-{
-	int			events = WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH;
-
-	/* Without a descriptor its host is being looked up. */
-	if (qdb_channel_fd(channel) < 0)
-		timeout_ms = Min(timeout_ms, 10);
-	else
-		events |= WL_SOCKET_READABLE | (qdb_channel_wants_write(channel) ? WL_SOCKET_WRITEABLE : 0);
-	if (WaitLatchOrSocket(MyLatch, events, qdb_channel_fd(channel), timeout_ms,
-						  qdb_wait_event(QDB_WAIT_RESYNC)) & WL_LATCH_SET)
-		ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
-}
-
-/*
- * Waits for a frame.  False: the connection failed, or nothing has come for
- * silence_us.
- */
-static bool
-await_frame(QdbFetch *fetch, QdbFrame *frame, int64 silence_us)
-{
-	int64		deadline = qdb_now_us() + silence_us;
-	uint64		received = qdb_channel_bytes_received(fetch->channel);
-
-	for (;;)
-	{
-		if (qdb_channel_receive(fetch->channel, frame))
-			return true;
-		if (qdb_channel_state(fetch->channel) == QDB_CHANNEL_FAILED)
-			return qdb_fetch_fail(fetch, "connection failed: %s", qdb_channel_error(fetch->channel));
-		if (qdb_channel_bytes_received(fetch->channel) != received)
-		{
-			received = qdb_channel_bytes_received(fetch->channel);
-			deadline = qdb_now_us() + silence_us;
-		}
-		if (qdb_now_us() > deadline)
-			return qdb_fetch_fail(fetch, "timed out waiting for a response");
-		wait_channel(fetch->channel, 1000);
-		qdb_channel_drive(fetch->channel);
-	}
-}
-
 static bool
 read_greeting(QdbFetch *fetch, const QdbFrame *frame, QdbFilesWelcome *welcome, bool *retry)
 {
@@ -186,68 +140,24 @@ read_greeting(QdbFetch *fetch, const QdbFrame *frame, QdbFilesWelcome *welcome, 
 	return qdb_fetch_fail(fetch, "%s", refusal.text);
 }
 
-/* Is this the member that holds the seat, by its certificate? */
-static bool
-is_source(QdbFetch *fetch, uint64 source, const QdbFilesHello *hello)
-{
-	const char *complaint = qdb_judge_member(qdb_channel_peer(fetch->channel), hello->cluster_id, source);
-
-	return complaint == NULL || qdb_fetch_fail(fetch, "%s", complaint);
-}
-
-static bool
-greet(QdbFetch *fetch, uint64 source, const char *address, const QdbFilesHello *hello, QdbFilesWelcome *welcome, bool *retry)
-{
-	int64		deadline = qdb_now_us() + CONNECT_US;
-	uint8		buf[QDB_FILES_HELLO_MAX];
-	uint32		len = sizeof(buf);
-	QdbFrame	frame;
-
-	*retry = true;
-	while (qdb_channel_state(fetch->channel) == QDB_CHANNEL_CONNECTING && qdb_now_us() < deadline)
-	{
-		wait_channel(fetch->channel, 100);
-		qdb_channel_drive(fetch->channel);
-	}
-	if (qdb_channel_state(fetch->channel) != QDB_CHANNEL_UP)
-		return qdb_fetch_fail(fetch, "could not connect to %s: %s", address,
-							  qdb_channel_state(fetch->channel) == QDB_CHANNEL_FAILED ?
-							  qdb_channel_error(fetch->channel) : "timed out");
-	if (!is_source(fetch, source, hello))
-		return false;
-	if (!qdb_files_hello_encode(hello, buf, &len) ||
-		!qdb_channel_send(fetch->channel, QDB_FRAME_FILES_HELLO, buf, len))
-		return qdb_fetch_fail(fetch, "could not send the handshake");
-	return await_frame(fetch, &frame, CONNECT_US) && read_greeting(fetch, &frame, welcome, retry);
-}
-
-QdbFilesHello
-qdb_files_hello(const QdbIdentity *self, QdbFilesPurpose purpose, uint64 epoch)
-{
-	QdbFilesHello hello = {
-		.version = QDB_TRANSFER_VERSION,.purpose = purpose,
-		.member = self->member,.incarnation = self->incarnation,.boot = self->boot,.epoch = epoch
-	};
-
-	strlcpy(hello.cluster_id, self->cluster_id, sizeof(hello.cluster_id));
-	return hello;
-}
-
 QdbFetch *
 qdb_fetch_open(uint64 source, const char *host, int port, const QdbFilesHello *hello,
 			   QdbFilesWelcome *welcome, char *why, bool *retry)
 {
 	QdbFetch   *fetch = palloc0(sizeof(QdbFetch));
 	char		address[QDB_ADDRESS_SIZE];
+	const char *failure;
+	QdbFrame	frame;
 
 	*retry = true;
 	fetch->prepare_us = PREPARE_US;
 	fetch->urgent = hello->purpose == QDB_FILES_UPGRADE;
 	qdb_write_address(host, (uint16) port, address);
-	fetch->channel = qdb_channel_connect(host, port);
-	if (fetch->channel == NULL)
-		(void) qdb_fetch_fail(fetch, "out of memory");
-	else if (greet(fetch, source, address, hello, welcome, retry))
+	fetch->channel = qdb_call_member(source, host, port, hello);
+	failure = qdb_await_frame(fetch->channel, &frame, CONNECT_US, qdb_wait_event(QDB_WAIT_RESYNC));
+	if (failure != NULL)
+		(void) qdb_fetch_fail(fetch, "could not connect to %s: %s", address, failure);
+	else if (read_greeting(fetch, &frame, welcome, retry))
 		return fetch;
 	strlcpy(why, fetch->why, QDB_REASON_SIZE);
 	qdb_fetch_close(fetch);
@@ -291,9 +201,11 @@ take_answer(QdbFetch *fetch)
 	UnderWay   *way = &fetch->queue[fetch->tail % UNDER_WAY];
 	QdbTransferAnswer answer;
 	QdbFrame	frame;
+	int64		silence_us = way->request.kind == QDB_TRANSFER_MANIFEST ? fetch->prepare_us : SILENCE_US;
+	const char *failure = qdb_await_frame(fetch->channel, &frame, silence_us, qdb_wait_event(QDB_WAIT_RESYNC));
 
-	if (!await_frame(fetch, &frame, way->request.kind == QDB_TRANSFER_MANIFEST ? fetch->prepare_us : SILENCE_US))
-		return false;
+	if (failure != NULL)
+		return qdb_fetch_fail(fetch, "connection failed: %s", failure);
 	fetch->tail++;
 	if (frame.type == QDB_FRAME_STREAM_REFUSED)
 	{
@@ -440,7 +352,7 @@ qdb_fetch_history(QdbFetch *fetch, TimeLineID timeline, char **text)
 	size_t		length = QDB_TRANSFER_CHUNK;
 	bool		gone = false;
 
-	/* Only a short answer ends the file.  A source before 0.4.0 refuses a second request. */
+	/* Only a short answer ends the file. */
 	*text = palloc(1);
 	while (length == QDB_TRANSFER_CHUNK)
 	{

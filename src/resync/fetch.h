@@ -5,8 +5,10 @@
  *
  * Used by one process at a time that may wait (the resync worker).  Everything
  * waits with a deadline and CHECK_FOR_INTERRUPTS; what goes wrong is a false
- * result and qdb_fetch_error(), never an ERROR.  After a false result only close is
- * left.  Requests are sent ahead: their answers come in the same order, each
+ * result and qdb_fetch_error(), never an ERROR (but for lack of memory).  After a false
+ * result only close is left.
+ *
+ * Requests are sent ahead: their answers come in the same order, each
  * through the function given with it.
  *
  *-------------------------------------------------------------------------
@@ -18,15 +20,13 @@
 
 #include "base/base.h"
 #include "catalog/pg_control.h"
-#include "core/wire/transfer.h"
+#include "net/ask.h"
 
 typedef struct QdbFetch QdbFetch;
 
 /* False ends the fetch: qdb_fetch_fail has said why. */
 typedef bool (*QdbFetchTake) (QdbFetch *fetch, const QdbTransferRequest *request,
 							  const QdbTransferAnswer *answer, void *arg);
-
-extern QdbFilesHello qdb_files_hello(const QdbIdentity *self, QdbFilesPurpose purpose, uint64 epoch);
 
 /*
  * Greets the holder of the seat, which is member source.  NULL: *why (QDB_REASON_SIZE) says why, *retry whether it

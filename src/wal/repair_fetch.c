@@ -11,10 +11,10 @@
  */
 #include "postgres.h"
 
-#include "miscadmin.h"
-
 #include "base/status.h"
-#include "wal/receiver.h"
+#include "net/ask.h"
+#include "server/wait_event.h"
+#include "wal/messages.h"
 #include "wal/repair.h"
 
 #define ANSWER_TIMEOUT_US	INT64CONST(5000000)
@@ -33,38 +33,14 @@ disconnect(void)
 	connected_to = 0;
 }
 
-static bool
-wait_for_channel(int64 deadline)
+static void
+connect_to(const QdbMember *member)
 {
-	if (qdb_channel_state(channel) == QDB_CHANNEL_FAILED || qdb_now_us() > deadline)
-		return false;
-	qdb_link_wait(channel, 50);
-	CHECK_FOR_INTERRUPTS();
-	qdb_channel_drive(channel);
-	return true;
-}
-
-static bool
-connect_to(const QdbState *state, const QdbMember *member)
-{
-	int64		deadline = qdb_now_us() + ANSWER_TIMEOUT_US;
-
 	if (connected_to == member->id)
-		return true;
+		return;
 	disconnect();
-	channel = qdb_channel_connect(member->host, member->replication_port);
-	if (channel == NULL)
-		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
-	while (qdb_channel_state(channel) != QDB_CHANNEL_UP)
-	{
-		if (!wait_for_channel(deadline))
-			return false;
-	}
-	if (qdb_judge_certificate(state, qdb_channel_peer(channel), state->cluster_id, member->id, member->incarnation,
-							  member->name) != NULL)
-		return false;
+	channel = qdb_call_member(member->id, member->host, member->replication_port, NULL);
 	connected_to = member->id;
-	return true;
 }
 
 static bool
@@ -74,19 +50,14 @@ ask(TimeLineID timeline, XLogRecPtr start, uint32 length, QdbFrame *answer)
 		.member = qdb_shared->identity.member,.incarnation = qdb_shared->identity.incarnation,
 		.timeline = timeline,.start = start,.length = length
 	};
-	int64		deadline = qdb_now_us() + ANSWER_TIMEOUT_US;
 	uint8		buf[QDB_HELLO_MAX_BYTES];
 	uint32		len = sizeof(buf);
 
 	strlcpy(request.cluster_id, qdb_shared->identity.cluster_id, sizeof(request.cluster_id));
 	if (!qdb_copy_request_encode(&request, buf, &len) || !qdb_channel_send(channel, QDB_FRAME_COPY_REQUEST, buf, len))
 		return false;
-	while (!qdb_channel_receive(channel, answer))
-	{
-		if (!wait_for_channel(deadline))
-			return false;
-	}
-	return answer->type == QDB_FRAME_COPY && answer->length <= length;
+	return qdb_await_frame(channel, answer, ANSWER_TIMEOUT_US, qdb_wait_event(QDB_WAIT_RECEIVE)) == NULL &&
+		answer->type == QDB_FRAME_COPY && answer->length <= length;
 }
 
 /* Appends to the copy.  The rest of a switched segment is zeros, whatever the member has there (switched.c). */
@@ -158,8 +129,11 @@ qdb_fetch_wal_copy(const QdbWalCheck *damaged, const QdbHistory *history, XLogRe
 		copy->member = member->id;
 
 		/* A connection to an unreachable member would probably time out. */
-		if (qdb_peer_status(member->id).connected && connect_to(state, member))
+		if (qdb_peer_status(member->id).connected)
+		{
+			connect_to(member);
 			result = fetch_records(*damaged, history, limit, copy);
+		}
 		if (result != QDB_REPAIR_NO_COPY)
 			outcome = result;
 		if (result == QDB_REPAIR_SOUND)

@@ -143,10 +143,15 @@ qdb_serve_hello(QdbStream *stream, const QdbFrame *frame)
 	uint32		len = sizeof(buf);
 	QdbServe   *serve;
 
-	if (stream->member != 0 || stream->serve != NULL ||
+	if (stream->member != 0 || stream->early || stream->serve != NULL ||
 		!qdb_files_hello_decode(frame->payload, frame->length, &hello))
 	{
 		qdb_stream_refuse(stream, false, "invalid handshake");
+		return;
+	}
+	if (hello.purpose == QDB_FILES_SERVICE)
+	{
+		stream->asker = hello;
 		return;
 	}
 	if (!check_hello(stream, &hello))

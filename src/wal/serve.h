@@ -21,6 +21,15 @@ extern bool qdb_serve_turn(QdbStream *stream, int64 now);
 /* Frees what the connection holds. */
 extern void qdb_serve_end(QdbStream *stream);
 
+/* ---- serve_ask.c ---- */
+/* Returns NULL if the peer is that other member, and stores WAL or also tables. */
+extern const char *qdb_judge_asker(const QdbStream *stream, const char *cluster_id, uint64 id, uint64 incarnation,
+								   bool needs_tables);
+
+/* Any frame of a connection that has an asker; may refuse. */
+extern void qdb_pass_request(QdbStream *stream, const QdbFrame *frame);
+extern void qdb_pass_answers(struct QdbService *service);
+
 /* Where the helper of a source writes. */
 #define QDB_SOURCE_MANIFEST		QDB_DIR "/serve.%d.manifest"
 #define QDB_SOURCE_NAMES		QDB_DIR "/serve.%d.names"

@@ -15,25 +15,7 @@
 #include "base/datadir/floor.h"
 #include "core/wal/history.h"
 #include "wal/segments.h"
-#include "wal/streamer.h"
-
-/* Returns NULL if the request comes from a member. */
-static const char *
-why_refused(const QdbStream *stream, const QdbCopyRequest *request)
-{
-	const QdbState *state = &qdb_shared->state;
-	const QdbMember *member;
-	const char *why = "the node is not a member of this cluster that stores WAL";
-
-	LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-	member = qdb_member_by_id(state, request->member);
-	if (member != NULL && member->incarnation == request->incarnation && !member->router &&
-		strcmp(request->cluster_id, state->cluster_id) == 0)
-		why = qdb_judge_certificate(state, qdb_channel_peer(stream->channel), state->cluster_id,
-									member->id, member->incarnation, member->name);
-	LWLockRelease(qdb_shared->state_lock);
-	return why;
-}
+#include "wal/serve.h"
 
 /* Files of a later timeline could be from a promotion by hand, which takes the same number as the next grant. */
 static TimeLineID
@@ -76,7 +58,7 @@ qdb_serve_copy(QdbStream *stream, const QdbFrame *frame)
 
 	if (stream->member == 0 && stream->serve == NULL &&
 		qdb_copy_request_decode(frame->payload, frame->length, &request))
-		why = why_refused(stream, &request);
+		why = qdb_judge_asker(stream, request.cluster_id, request.member, request.incarnation, false);
 	if (why != NULL)
 		qdb_stream_refuse(stream, true, "%s", why);
 	else if (!qdb_channel_send(stream->channel, QDB_FRAME_COPY, buffer, read_copy(&request, buffer)))

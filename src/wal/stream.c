@@ -500,7 +500,9 @@ qdb_stream_read(QdbStream *stream)
 	qdb_channel_drive(stream->channel);
 	while (!stream->closing && qdb_channel_receive(stream->channel, &frame))
 	{
-		if (frame.type == QDB_FRAME_STREAM_HELLO)
+		if (stream->asker.purpose == QDB_FILES_SERVICE)
+			qdb_pass_request(stream, &frame);
+		else if (frame.type == QDB_FRAME_STREAM_HELLO)
 			handle_hello(stream, &frame);
 		else if (frame.type == QDB_FRAME_FILES_HELLO)
 			qdb_serve_hello(stream, &frame);
@@ -616,7 +618,9 @@ qdb_stream_tick(QdbStream *stream, int64 now)
 			qdb_stream_close(stream, NULL);
 		return;
 	}
-	if (stream->serve != NULL)
+	if (stream->service != NULL)
+		qdb_pass_answers(stream->service);
+	if (stream->serve != NULL || stream->service != NULL)
 		return;
 	if (stream->early && !seat_is_coming(stream->hello.epoch))
 	{

@@ -58,6 +58,19 @@ a_copy_fits_its_frame(void)
 }
 
 static void
+a_header_travels_without_its_page(void)
+{
+	static QdbPageMessage sent = {QDB_PAGE_HEADER, 1, {{1663, 5, 9, 0}, 7}, 2, 300};
+	static QdbPageMessage received;
+	uint8_t		buf[64];
+	uint32_t	length = sizeof(buf);
+
+	memset(sent.bytes, 1, sizeof(sent.bytes));
+	CHECK(qdb_page_message_encode(&sent, buf, &length) && qdb_page_message_decode(buf, length, &received));
+	CHECK(received.bytes[QDB_PAGE_HEADER_BYTES - 1] == 1 && received.bytes[QDB_PAGE_HEADER_BYTES] == 0);
+}
+
+static void
 a_copy_needs_both_positions(void)
 {
 	QdbPagePosition own = {2, false, 199, 200, 10};
@@ -258,6 +271,7 @@ wal_brings_old_lengths_up_to_date(void)
 static const Test tests[] = {
 	TEST(errors_name_pages_in_any_word_order),
 	TEST(a_copy_fits_its_frame),
+	TEST(a_header_travels_without_its_page),
 	TEST(a_copy_needs_both_positions),
 	TEST(zeros_need_every_member),
 	TEST(an_empty_page_is_damaged_only_if_the_copy_is_older),

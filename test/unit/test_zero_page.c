@@ -39,7 +39,7 @@ one_current_copy_proves_a_loss(void)
 	add(&answers, FIRST, QDB_PAGE_ZERO, POSITION, 0);
 	CHECK(qdb_awaits_zero_answer(&answers, &members, 0) && !qdb_zero_page_is_settled(&answers, BOTH));
 	CHECK(!qdb_zero_page_is_lost(&answers, &all_visible));
-	add(&answers, SECOND, QDB_PAGE_COPY, POSITION, POSITION);
+	add(&answers, SECOND, QDB_PAGE_HEADER, POSITION, POSITION);
 	CHECK(!qdb_awaits_zero_answer(&answers, &members, 0) && qdb_zero_page_is_settled(&answers, BOTH));
 	CHECK(qdb_zero_page_is_lost(&answers, &no_evidence));
 }

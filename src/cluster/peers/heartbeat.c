@@ -458,6 +458,7 @@ qdb_publish_peers(void)
 		QdbPeerStatus *status = &qdb_shared->peers[i];
 
 		status->member = peer->member;
+		status->boot = peer->boot;
 		status->connected = qdb_peer_connected(peer);
 		status->failing = peer->failing;
 		status->heard_us = peer->heard_us;

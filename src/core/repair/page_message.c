@@ -29,7 +29,10 @@ walk_message(QdbWalker *w, void *fields)
 	qdb_walk_u64(w, &message->position);
 	if (message->kind == QDB_PAGE_COPY)
 		qdb_walk_bytes(w, message->bytes, sizeof(message->bytes));
-	w->bad |= message->kind > QDB_PAGE_NOT_YET && message->kind != QDB_PAGE_LOSSES;
+	else if (message->kind == QDB_PAGE_HEADER)
+		qdb_walk_bytes(w, message->bytes, QDB_PAGE_HEADER_BYTES);
+	else
+		w->bad |= message->kind > QDB_PAGE_NOT_YET && message->kind != QDB_PAGE_LOSSES;
 	w->bad |= message->timeline == 0 || !qdb_relation_name_ok(relation);
 }
 

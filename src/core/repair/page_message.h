@@ -11,6 +11,7 @@
 #include "core/wire/transfer.h"
 
 #define QDB_PAGE_BYTES			8192
+#define QDB_PAGE_HEADER_BYTES	24
 #define QDB_PAGE_MESSAGE_BYTES	(39 + QDB_PAGE_BYTES)
 
 /* In a request.  The answer then names a position up to which it has all changes; see zero_page.h. */
@@ -33,7 +34,8 @@ typedef enum QdbPageMessageKind
 	QDB_PAGE_NOT_YET,			/* for example, the sender's replay is behind */
 
 	/* "serial" is a digest of the sender's lost blocks, and "position" is 1 in a reply.  0.5.0 ignores it. */
-	QDB_PAGE_LOSSES = 20
+	QDB_PAGE_LOSSES = 20,
+	QDB_PAGE_HEADER				/* in place of a copy, for QDB_ANY_POSITION; 0.5.0 sends the copy */
 } QdbPageMessageKind;
 
 typedef struct QdbPageMessage
@@ -45,7 +47,7 @@ typedef struct QdbPageMessage
 
 	/* A request needs all changes up to here.  An answer has no later one. */
 	uint64_t	position;
-	uint8_t		bytes[QDB_PAGE_BYTES];	/* only of a copy */
+	uint8_t		bytes[QDB_PAGE_BYTES];	/* only of a copy or a header */
 } QdbPageMessage;
 
 extern bool qdb_page_message_encode(const QdbPageMessage *message, uint8_t *buf, uint32_t *len);

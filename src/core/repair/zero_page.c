@@ -16,7 +16,8 @@ void
 qdb_add_zero_answer(QdbZeroAnswers *answers, uint64_t position, uint32_t member, const QdbPageMessage *answer,
 					uint64_t lsn, int64_t waited_us)
 {
-	bool		has_contents = answer->kind == QDB_PAGE_COPY && lsn > QDB_MAX_UNLOGGED_LSN;
+	bool		has_page = answer->kind == QDB_PAGE_HEADER || answer->kind == QDB_PAGE_COPY;
+	bool		has_contents = has_page && lsn > QDB_MAX_UNLOGGED_LSN;
 
 	if (answer->kind == QDB_PAGE_NOT_YET)
 	{

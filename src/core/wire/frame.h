@@ -51,13 +51,12 @@ typedef enum QdbFrameType
 	QDB_FRAME_CLUSTER_CONFIG,	/* core/config/cluster_config.h */
 	QDB_FRAME_SLEEP,			/* core/sleep/sleep.h; only to members of level 4 */
 	QDB_FRAME_HOT_PAGES,		/* core/warm/hot_pages.h; only to members of level 4 */
-	QDB_FRAME_PAGE,				/* core/repair/page_message.h; only to members
-								 * that say QDB_FEATURE_PAGES */
+	QDB_FRAME_PAGE,				/* core/repair/page_message.h; also on 6432 */
 	QDB_FRAME_PROBLEMS,			/* core/problems/report.h; only to members
 								 * whose heartbeats have unix_us */
 
 	QDB_FRAME_VERIFY = 29,		/* core/backup/errand.h; to the same members as PROBLEMS */
-	QDB_FRAME_COMPARE = 31,		/* core/compare/message.h; needs QDB_FEATURE_COMPARE */
+	QDB_FRAME_COMPARE = 31,		/* core/compare/message.h; also on 6432 */
 
 	/* 6432: streaming */
 	QDB_FRAME_STREAM_HELLO = 32,	/* receiver: who, history, epoch */

@@ -44,8 +44,10 @@ typedef enum QdbFilesPurpose
 {
 	QDB_FILES_CLONE = 1,
 	QDB_FILES_REWIND,
-	QDB_FILES_UPGRADE			/* the epoch is the number of the attempt, and
+	QDB_FILES_UPGRADE,			/* the epoch is the number of the attempt, and
 								 * the only FILE is its package */
+	QDB_FILES_SERVICE			/* no files and no welcome, but the requests
+								 * of one feature (net/service.h) */
 } QdbFilesPurpose;
 
 typedef struct QdbFilesHello

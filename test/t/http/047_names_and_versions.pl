@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use QuantaCluster;
+use QuantaFrame qw(crc32c);
 use Test::More;
 
 my $c = QuantaCluster->new(n => 3);
@@ -14,17 +15,6 @@ my $conf = $c->node(2)->{data} . '/node.conf';
 
 sub log_since { my ($i, $at) = @_; return substr(QuantaCluster::slurp($c->node($i)->{log}), $at) }
 sub log_size { return -s $c->node($_[0])->{log} || 0 }
-
-sub crc32c
-{
-	my $crc = 0xffffffff;
-	for my $byte (unpack('C*', $_[0]))
-	{
-		$crc ^= $byte;
-		$crc = $crc & 1 ? ($crc >> 1) ^ 0x82f63b78 : $crc >> 1 for 1 .. 8;
-	}
-	return $crc ^ 0xffffffff;
-}
 
 sub put
 {

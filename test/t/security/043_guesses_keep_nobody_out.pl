@@ -5,6 +5,7 @@ use warnings;
 use FindBin;
 use IPC::Run;
 use QuantaCluster;
+use QuantaFrame qw(frame);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -17,17 +18,6 @@ $c->sql(1, 'CREATE TABLE t (x int)');
 $c->copy_node(4, 1);
 
 # ---- a JOIN as any server sends it, of a node that nobody knows, with a token that nobody made ----
-sub crc32c
-{
-	my ($bytes) = @_;
-	my $crc = 0xffffffff;
-	for my $byte (unpack('C*', $bytes))
-	{
-		$crc ^= $byte;
-		$crc = $crc & 1 ? ($crc >> 1) ^ 0x82f63b78 : $crc >> 1 for 1 .. 8;
-	}
-	return $crc ^ 0xffffffff;
-}
 sub join_frame
 {
 	my ($name, $token) = @_;
@@ -36,10 +26,9 @@ sub join_frame
 	substr($join, -20) = pack('V5', (100000) x 5);	# limits that suffice
 	my ($id, $secret) = $token =~ /^qdbjoin\.([0-9a-f]{16})\.([0-9a-f]{32})\./ or die "token $token";
 	substr($join, 8, 24) = reverse(pack('H*', $id)) . pack('H*', $secret);
-	my $header = 'QDB1' . pack('CCvV', 1, 6, 0, length $join);	# version, QDB_FRAME_JOIN
 	my $file = "$c->{dir}/frame_$name";
 	unlink $file;
-	QuantaCluster::append_file($file, $header . pack('V', crc32c($header . $join)) . $join);
+	QuantaCluster::append_file($file, frame(6, $join));	# QDB_FRAME_JOIN
 	return $file;
 }
 my $flood = "$c->{dir}/join_flood";
