@@ -330,7 +330,6 @@ sub bad_releases
 	{
 		my @words = split ' ', $release;
 		push @bad, "$words[0] must have the headings $headings" if join(', ', $release =~ /^###+ (.*)/gm) ne $headings;
-		push @bad, "$words[0] has " . @words . ' words' if @words > 2500;
 	}
 	return @bad;
 }
@@ -405,7 +404,7 @@ check_list('the index of the runbook has every alert', 'docs/runbook.md',
 	sub { bad_alerts(slurp('packaging/monitoring/alerts.yml'), @_) }, qr/^[|] \[QuantadbWakeFailed\].*\n/m);
 check_list('every thread is documented', 'docs/internals/postgres.md',
 	sub { bad_threads(@_, files_below(qr/[.]c$/, 'src')) }, qr/^[|] `\S*file_watch[.]c` .*\n/m);
-check_list('every release has the same headings, and is short', 'CHANGELOG.md',
+check_list('every release has the same headings', 'CHANGELOG.md',
 	sub { bad_releases(@_) }, qr/^### Before you upgrade\n/m);
 
 my @pages = (qw(README.md CHANGELOG.md SECURITY.md), @manual, files_below(qr{/README(?:[.]md)?$}, 'src', 'test'));

@@ -218,6 +218,9 @@ servers_of_the_first_version_join_until_then(void)
 {
 	CHECK(!qdb_joins_from_first(qdb_joining_incarnation(0)) && qdb_joining_incarnation(0) != 0);
 	CHECK(!qdb_joins_from_first(qdb_joining_incarnation(UINT64_MAX)));
+	CHECK(qdb_joining_level(qdb_joining_incarnation(0)) == QDB_LEVEL);
+	CHECK(qdb_joining_level(qdb_joining_incarnation(UINT64_MAX)) == QDB_LEVEL);
+	CHECK(qdb_joining_level(0x123456789ABCDE) == QDB_OLDEST_LEVEL);
 	make_cluster(3);
 	add_member(4);
 	c.member.incarnation = 105;

@@ -524,6 +524,7 @@ judge_join(const QdbFrame *frame, QdbStranger *stranger)
 	QdbCommand *command = &stranger->command;
 	QdbJoin		join;
 	bool		whole = qdb_join_decode(frame->payload, frame->length, &join);
+	const char *too_old = qdb_why_too_old(qdb_co.state, qdb_joining_level(join.member.incarnation));
 
 	if (join.command_format != QDB_COMMAND_FORMAT || join.state_format != QDB_STATE_FORMAT)
 		return "the quantadb version of the joining server is not compatible with the cluster";
@@ -531,6 +532,8 @@ judge_join(const QdbFrame *frame, QdbStranger *stranger)
 	command->member = join.member;
 	if (!whole || !qdb_hash_secret(join.secret, command->token.secret_hash))
 		return "malformed join request";
+	if (too_old != NULL)
+		return too_old;
 	if (join.system_identifier == GetSystemIdentifier() && !join.in_recovery)
 		return "the joining server is a copy of the cluster's data that was started without standby.signal; "
 			"create that file and restart the server, or join a newly initialized server";

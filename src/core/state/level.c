@@ -11,6 +11,11 @@
 
 #include "core/state/state_internal.h"
 
+/* In the incarnation of a joining server. */
+#define LEVEL_BITS	UINT64_C(0x00003F)
+#define MARK_BITS	UINT64_C(0xFFFFC0)
+#define LEVEL_MARK	UINT64_C(0x51DB40)
+
 uint32_t
 qdb_command_level(const QdbCommand *command)
 {
@@ -70,7 +75,13 @@ qdb_why_too_old(const QdbState *state, uint32_t level)
 uint64_t
 qdb_joining_incarnation(uint64_t random)
 {
-	return ((random & INT64_MAX) | 2) & ~UINT64_C(1);
+	return (random & INT64_MAX & ~(MARK_BITS | LEVEL_BITS)) | LEVEL_MARK | QDB_LEVEL << 1;
+}
+
+uint32_t
+qdb_joining_level(uint64_t incarnation)
+{
+	return (incarnation & MARK_BITS) == LEVEL_MARK ? (incarnation & LEVEL_BITS) >> 1 : QDB_OLDEST_LEVEL;
 }
 
 bool

@@ -45,10 +45,13 @@ extern uint32_t qdb_command_level(const QdbCommand *command);
 extern const char *qdb_why_too_old(const QdbState *state, uint32_t level);
 
 /*
- * MEMBER_ADD takes an odd incarnation for a server of 0.1.0, and refuses it
- * above the first level.  A joining server therefore chooses an even one.
+ * A joining server tells its level in the last bits of its incarnation, because
+ * a member of 0.5.0 could not parse a longer JOIN message.  Without them, it
+ * counts as QDB_OLDEST_LEVEL.  The incarnation is even, since MEMBER_ADD takes
+ * an odd one for a server of 0.1.0, and refuses it above the first level.
  */
 extern uint64_t qdb_joining_incarnation(uint64_t random);
+extern uint32_t qdb_joining_level(uint64_t incarnation);
 extern bool qdb_joins_from_first(uint64_t incarnation);
 
 #endif							/* QDB_CORE_STATE_LEVEL_H */

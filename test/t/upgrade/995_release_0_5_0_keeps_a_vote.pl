@@ -11,8 +11,13 @@ my $old = ($ENV{QUANTADB_RELEASES} // '') . '/0.5.0/bin/postgres';
 plan(skip_all => 'release 0.5.0 needs the history of this checkout, and a server that it supports') if !-e $old;
 
 my $c = QuantaCluster->new(n => 2);
+$c->node(1)->{postgres} = $old;
 $c->create_first;
 $c->init(1);
+$c->stop(1);
+delete $c->node(1)->{postgres};
+$c->start(1);
+$c->wait_for(sub { $c->write_ok(1) }, 60, 'the upgraded member accepts writes');
 $c->sql(1, 'CREATE TABLE t (x int)');
 $c->be_patient(1);
 $c->node(2)->{postgres} = $old;
