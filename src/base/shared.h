@@ -77,6 +77,7 @@ typedef struct QdbPeerStatus
 	uint64		upstream;		/* member that it streams from; 0 none */
 	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
 	bool		stuck;			/* in the state replica, but stores no WAL */
+	bool		lacks_raft_log; /* and waits for it to be restored */
 	uint64		promised;
 	uint32		level;			/* core/state/level.h; 0 unknown */
 	QdbSlotsLost slots_lost;	/* if it became primary */
@@ -327,7 +328,7 @@ typedef struct QdbSharedQuorum
 	pg_atomic_uint64 sent;		/* members may have WAL up to here that this
 								 * node has not flushed (I4) */
 	pg_atomic_uint64 released;	/* commits up to here are acknowledged; it can be before lsn (I21, I38, I39) */
-	pg_atomic_uint64 complete_learner;	/* it has all of them, and further ones wait for it; 0 none */
+	pg_atomic_uint64 complete_learner;	/* has every commit, and commits wait for it; 0: none */
 } QdbSharedQuorum;
 
 /* What commits wait for besides the quorum (cluster/replicas/copies.c).  The initial zeros release the least. */
@@ -475,6 +476,7 @@ typedef struct QdbShared
 	QdbPeerStatus peers[QDB_MAX_MEMBERS];	/* coordinator; under state_lock */
 	int64		flush_lag_us;	/* of this node; like peers */
 	bool		stuck;			/* likewise */
+	bool		lacks_raft_log; /* likewise */
 	QdbPace		pace;			/* likewise */
 	QdbDrainProgress drain;		/* likewise */
 	QdbRequest	requests[QDB_MAX_REQUESTS]; /* under state_lock */

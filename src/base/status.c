@@ -19,7 +19,6 @@
 #include "base/feature.h"
 #include "base/monitor/usage.h"
 #include "base/status.h"
-#include "core/election/raft_loss.h"
 #include "core/election/witness.h"
 #include "core/problems/judge.h"
 #include "core/state/input.h"
@@ -225,6 +224,7 @@ fill_node(QdbNodeStatus *node, const QdbStatus *status, const QdbMember *member,
 			strlcpy(node->why_not, peer->why_not, sizeof(node->why_not));
 			node->failing = peer->failing;
 			node->stuck = peer->stuck;
+			node->lacks_raft_log = peer->lacks_raft_log;
 			node->upstream = qdb_member_by_id(status->state, peer->upstream);
 			node->slots_lost = peer->slots_lost;
 			node->pace = peer->pace;
@@ -371,7 +371,7 @@ qdb_node_is_working(const QdbNodeStatus *node)
 static bool
 is_sound(const QdbStatus *status, const QdbNodeStatus *node)
 {
-	if (!node->connected || strcmp(node->why_not, QDB_RAFT_LOST_WHY) == 0)
+	if (!node->connected || node->lacks_raft_log)
 		return false;
 	return qdb_node_is_working(node) ||
 		(status->primary == NULL && (strcmp(node->state, "follower") == 0 ||
@@ -496,6 +496,7 @@ qdb_collect_status(void)
 	size_t		nlive = 0;
 	XLogRecPtr	kept_from;
 	int64		own_lag_us;
+	bool		lacks_raft_log;
 	QdbPace		own_pace;
 
 	qdb_show_known(state);
@@ -506,6 +507,7 @@ qdb_collect_status(void)
 	memcpy(peers, qdb_shared->peers, sizeof(qdb_shared->peers));
 	own_lag_us = qdb_shared->flush_lag_us;
 	status->stuck = qdb_shared->stuck;
+	lacks_raft_log = qdb_shared->lacks_raft_log;
 	own_pace = qdb_shared->pace;
 	LWLockRelease(qdb_shared->state_lock);
 	SpinLockAcquire(&qdb_shared->mutex);
@@ -529,6 +531,7 @@ qdb_collect_status(void)
 		{
 			status->nodes[i].flush_lag_us = own_lag_us;
 			status->nodes[i].stuck = status->stuck;
+			status->nodes[i].lacks_raft_log = lacks_raft_log;
 			status->nodes[i].pace = own_pace;
 			status->nodes[i].pace.replayed = GetXLogReplayRecPtr(NULL);
 		}

@@ -33,6 +33,7 @@ typedef struct QdbNodeStatus
 	int64		lag_us;			/* -1 unknown */
 	int64		flush_lag_us;	/* age of the oldest WAL it lacks; -1 unknown */
 	bool		stuck;			/* in the state replica, but stores no WAL */
+	bool		lacks_raft_log; /* and waits for it to be restored */
 	bool		eligible;
 	char		why_not[QDB_REASON_SIZE];
 	QdbProgress progress;

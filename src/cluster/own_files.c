@@ -30,7 +30,7 @@ qdb_lacks_raft_log(uint64 member)
 
 	if (member == qdb_co.self.member)
 		return qdb_co.raft != NULL && qdb_raft_abstains(qdb_co.raft);
-	return peer != NULL && strcmp(peer->why_not, QDB_RAFT_LOST_WHY) == 0;
+	return peer != NULL && (peer->fitness & QDB_FITNESS_LACKS_RAFT_LOG) != 0;
 }
 
 static void

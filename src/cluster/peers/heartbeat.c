@@ -21,6 +21,7 @@
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
+#include "core/election/raft_loss.h"
 #include "core/state/level.h"
 
 #define CAUGHT_UP_BYTES		(1024 * 1024)
@@ -151,7 +152,7 @@ fill_heartbeat(QdbHeartbeat *beat)
 		beat->features |= QDB_FEATURE_LOST_FLOOR;
 	beat->known_commit = qdb_known_commit();
 	beat->unix_us = (uint64) qdb_unix_us();
-	beat->fitness = qdb_co.fitness;
+	beat->fitness = qdb_co.fitness | (qdb_lacks_raft_log(qdb_co.self.member) ? QDB_FITNESS_LACKS_RAFT_LOG : 0);
 	beat->drain = qdb_co.drain;
 	beat->voters_digest = qdb_voters_digest(qdb_listed_voters());
 	if (is_eligible())
@@ -359,6 +360,8 @@ note_heartbeat(QdbPeer *peer, const QdbHeartbeat *beat)
 	peer->able = (beat->flags & QDB_BEAT_ABLE) != 0;
 	peer->failing = (beat->flags & QDB_BEAT_FAILING) != 0;
 	peer->fitness = beat->fitness;
+	if (beat->level <= QDB_OLDEST_LEVEL && strcmp(beat->why_not, QDB_RAFT_LOST_WHY) == 0)
+		peer->fitness |= QDB_FITNESS_LACKS_RAFT_LOG;
 	peer->lacks_ca_key = (beat->features & QDB_FEATURE_NO_CA_KEY) != 0;
 	peer->wal_damaged = (beat->features & QDB_FEATURE_WAL_DAMAGED) != 0;
 	peer->told_boot = peer->boot;
@@ -450,6 +453,7 @@ qdb_publish_peers(void)
 	LWLockAcquire(qdb_shared->state_lock, LW_EXCLUSIVE);
 	qdb_shared->flush_lag_us = qdb_measure_own_lag();
 	qdb_shared->stuck = qdb_watch_own_progress();
+	qdb_shared->lacks_raft_log = qdb_lacks_raft_log(qdb_co.self.member);
 	qdb_shared->pace = qdb_co.pace;
 	qdb_shared->drain = qdb_co.drain;
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
@@ -473,6 +477,7 @@ qdb_publish_peers(void)
 		status->upstream = peer->upstream;
 		status->flush_lag_us = qdb_measure_peer_lag(peer);
 		status->stuck = qdb_watch_peer_progress(peer);
+		status->lacks_raft_log = (peer->fitness & QDB_FITNESS_LACKS_RAFT_LOG) != 0;
 		status->reserved = peer->able && peer->why_not[0] != '\0';
 		status->promised = peer->promised;
 		status->slots_lost = peer->slots_lost;

@@ -47,7 +47,7 @@ extern bool qdb_raft_end_reaches(QdbRaftEnd a, QdbRaftEnd b);
 /* The term and vote to start with, and the end that the log must regain; zeros if it has lost nothing. */
 extern QdbRaftMark qdb_judge_raft_files(const QdbRaftFound *found);
 
-/* The why_not of a node that has lost Raft state.  Members compare this text. */
+/* The why_not of a node that has lost Raft state.  Members of 0.5.0 compare this text. */
 #define QDB_RAFT_LOST_WHY	"its Raft log is damaged, and must be restored by a majority of the other voters"
 
 #endif							/* QDB_CORE_RAFT_LOSS_H */

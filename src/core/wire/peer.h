@@ -72,6 +72,7 @@ typedef struct QdbRemoved
 #define QDB_FITNESS_AWAITS_WAL		0x01	/* its receiver could take WAL, and gets none */
 #define QDB_FITNESS_WELL_CONNECTED	0x02	/* to a majority that excludes the primary */
 #define QDB_FITNESS_LOSSY_PRIMARY	0x04	/* its packets to the primary get lost */
+#define QDB_FITNESS_LACKS_RAFT_LOG	0x08	/* 0.5.0 says so only in why_not */
 #define QDB_BEAT_NEVER			UINT64_MAX
 
 typedef struct QdbHeartbeat
