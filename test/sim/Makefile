@@ -8,7 +8,7 @@ CC     = gcc
 
 # The coordinator, but for what has no place in a simulator: certificates, joins over the network, the streamer of a
 # witness, other addresses, the router, the freeze of a real server's WAL, and Raft's files.
-LEFT_OUT = address caller certificates copy damage databases discovery freeze health init join multicast
+LEFT_OUT = relay address caller certificates copy damage databases discovery freeze health init join multicast
 LEFT_OUT += lead retention router_state token early_streamer
 RAFT     = $(filter-out src/raft/storage%.c src/raft/disk.c,$(wildcard src/raft/*.c))
 
