@@ -268,7 +268,7 @@ visit_status_file(Search *search, OwnFile *file, const char *name)
 static bool
 visit_directory(Search *search, const char *path, Oid tablespace, Oid database, Visit visit)
 {
-	QdbListing	dir = {path, QDB_LOG_FAILURE,.may_be_absent = true};
+	QdbListing	dir = {path, QDB_LOG_FAILURE,.may_be_absent = true,.transient = true};
 	bool		ok = true;
 
 	while (ok && qdb_next_name(&dir))
@@ -293,7 +293,7 @@ visit_database(Search *search, OwnFile *file, const char *name)
 static bool
 visit_tablespaces(Search *search)
 {
-	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_LOG_FAILURE,.may_be_absent = true};
+	QdbListing	links = {QDB_TABLESPACE_LINKS, QDB_LOG_FAILURE,.may_be_absent = true,.transient = true};
 	QdbTablespace space;
 	bool		ok = true;
 

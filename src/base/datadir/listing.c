@@ -10,21 +10,29 @@
 #include "miscadmin.h"
 #include "storage/fd.h"
 
-/* AllocateDir() closes the directory after an error, but can raise one itself. */
 static bool
 raises(const QdbListing *dir)
 {
 	return dir->on_failure == QDB_RAISE_FAILURE;
 }
 
+/* AllocateDir() closes the directory after an error, but can raise one itself. */
+static bool
+is_transient(const QdbListing *dir)
+{
+	return dir->transient || raises(dir);
+}
+
 bool
 qdb_end_listing(QdbListing *dir)
 {
+	int			error = dir->error != 0 ? dir->error : errno;
+
 	if (dir->stream != NULL)
-		(void) (raises(dir) ? FreeDir(dir->stream) : closedir(dir->stream));
+		(void) (is_transient(dir) ? FreeDir(dir->stream) : closedir(dir->stream));
 	dir->stream = NULL;
 	dir->ended = true;
-	errno = dir->error;
+	errno = error;
 	return dir->error == 0;
 }
 
@@ -46,7 +54,7 @@ qdb_next_name(QdbListing *dir)
 	if (dir->ended)
 		return false;
 	if (dir->stream == NULL)
-		dir->stream = raises(dir) ? AllocateDir(dir->directory) : opendir(dir->directory);
+		dir->stream = is_transient(dir) ? AllocateDir(dir->directory) : opendir(dir->directory);
 	if (dir->stream == NULL)
 	{
 		dir->ended = true;

@@ -20,7 +20,7 @@
 #include <dirent.h>
 #include <sys/stat.h>
 
-/* A listing that does not raise errors allocates nothing from a memory context, and needs no transaction. */
+/* Unless it is transient, a listing allocates nothing from a memory context, and needs no transaction. */
 typedef enum QdbOnFailure
 {
 	QDB_RAISE_FAILURE,			/* in the postmaster, that is FATAL */
@@ -35,6 +35,7 @@ typedef struct QdbListing
 	QdbOnFailure on_failure;
 	bool		may_be_absent;	/* a directory that does not exist is empty */
 	bool		with_status;	/* skips an entry that has been removed meanwhile */
+	bool		transient;		/* the loop can raise an error; implied by QDB_RAISE_FAILURE */
 
 	/* The current entry. */
 	const char *name;
@@ -51,7 +52,8 @@ extern bool qdb_next_name(QdbListing *dir);
 
 /*
  * Required after a loop that can be left early, and with QDB_RETURN_FAILURE.  Returns false, and sets errno, if the
- * listing has failed.  The current entry remains valid.
+ * listing has failed.  Otherwise it preserves errno, which can say why the loop was left.  The current entry remains
+ * valid.
  */
 extern bool qdb_end_listing(QdbListing *dir);
 

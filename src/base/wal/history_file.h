@@ -18,7 +18,7 @@
 
 /*
  * Returns false, after a log message, if the file is unreadable or malformed; the history is then empty.  A timeline
- * without a file has no ancestors.  The parts are allocated in the current memory context.
+ * without a file has no ancestors.  The parts are allocated in the current memory context, which can raise an error.
  */
 extern bool qdb_history_read_in(const char *folder, TimeLineID timeline, QdbHistory *history);
 
