@@ -8,7 +8,6 @@
 #include "server/server.h"
 
 #include "access/htup_details.h"
-#include "access/transam.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "utils/builtins.h"
@@ -34,7 +33,7 @@ classify_added_language(Oid language)
 	return result;
 }
 
-/* The other two languages that initdb creates are SQL and PL/pgSQL. */
+/* A low OID proves nothing: single-user mode gives one to any language that is added just after initdb. */
 QdbLanguage
 qdb_classify_language(Oid language)
 {
@@ -42,7 +41,7 @@ qdb_classify_language(Oid language)
 		return QDB_LANGUAGE_INTERNAL;
 	if (language == ClanguageId)
 		return QDB_LANGUAGE_C;
-	if (OidIsValid(language) && language < FirstNormalObjectId)
+	if (language == SQLlanguageId)
 		return QDB_LANGUAGE_TRANSPARENT;
 	return classify_added_language(language);
 }

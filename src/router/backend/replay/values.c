@@ -39,9 +39,9 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
+#include "utils/uuid.h"
 
 #include "base/statement/functions.h"
-#include "utils/uuid.h"
 
 #define MAX_VALUES_BYTES	(QDB_NOTE_MAX_BYTES / 2)	/* per request */
 #define MAX_VALUES_ROWS		1000	/* of a VALUES list that is examined */

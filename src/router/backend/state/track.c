@@ -18,8 +18,8 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "base/statement/functions.h"
 #include "base/statement/commands.h"
+#include "base/statement/functions.h"
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
