@@ -78,8 +78,9 @@ static void
 check_explain(const RangeVar *relation)
 {
 	if (relation == NULL || !qdb_replicate_ddl || relation->relpersistence == RELPERSISTENCE_TEMP ||
-		!qdb_has_multimaster())
+		!OidIsValid(get_extension_oid("quantadb_multimaster", true)))
 		return;
+	qdb_require_supported_version();
 	qdb_call_internal(&explain_call, (Datum[]) {ObjectIdGetDatum(RangeVarGetCreationNamespace(relation))}, NULL);
 }
 

@@ -80,7 +80,8 @@ sub upgrade_from
 	$p->upgrade_member('eu', 1);
 	$p->refused('eu', $_, qr/55000: $outdated.*ALTER EXTENSION quantadb_multimaster UPDATE/s, "refused: $_")
 	  for "INSERT INTO t VALUES (4, 'b')", "UPDATE t SET v = 'b'", 'DELETE FROM pages',
-	  $release ne '0.3.0' ? ('ALTER TABLE app.t DROP v', 'CREATE TABLE app.u (k int PRIMARY KEY)') : ();
+	  $release ne '0.3.0' ? ('ALTER TABLE app.t DROP v', 'CREATE TABLE app.u (k int PRIMARY KEY)',
+		'EXPLAIN ANALYZE CREATE TABLE app.u AS SELECT 1 AS k') : ();
 	is($p->sql('eu', 'CREATE TABLE own (k serial PRIMARY KEY); ALTER TABLE own ADD v text UNIQUE;
 		INSERT INTO own DEFAULT VALUES; SELECT count(*) FROM own; DROP TABLE own'), 1, 'other tables are not affected');
 	set_subscription($p, 'eu', 'ENABLE');
