@@ -107,7 +107,12 @@ init_done(uint64 slot, uint64 unused, bool known, QdbResult result)
 	qdb_lease_turn();
 	qdb_become_member();
 	qdb_wake_streamer();
-	/* A new cluster has no upgrade to take back.  In the log, this precedes every command of the caller. */
+
+	/*
+	 * A new cluster has no upgrade to take back.  In the log, this precedes every command of the caller.  The previous
+	 * release skips a level that it does not know, and without the first step it would skip those commands too.
+	 */
+	(void) qdb_ask_level(QDB_OLDEST_LEVEL);
 	(void) qdb_ask_level(QDB_LEVEL);
 	ereport(LOG, (errmsg("[cluster] node \"%s\" is the first member of cluster %s",
 						 qdb_co.self.name, qdb_co.self.cluster_id)));

@@ -16,4 +16,8 @@ $c->sql(2, 'CREATE EXTENSION quantadb');
 like(($c->ask_join(2, 1))[2], qr/older release than the cluster version requires; install QuantaDB 0[.]6[.]0/,
 	'the refusal names the release');
 is($c->sql(1, 'SELECT count(*) FROM quantadb_nodes'), 1, 'and the server leaves no entry');
+
+# If 0.5.0 is installed there nevertheless, it skips only the second of these, and not the commands that follow.
+my $levels = q{SELECT substring(reason FROM '\d+') FROM quantadb_journal WHERE event = 'level' ORDER BY 1};
+is($c->sql(1, $levels), "6\n7", 'the log passes through version 6');
 done_testing();

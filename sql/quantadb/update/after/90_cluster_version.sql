@@ -2,9 +2,13 @@
 CREATE FUNCTION quantadb_reach_level(level integer) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_reach_level' LANGUAGE C STRICT;
 DO $$
+DECLARE
+	reason text;
 BEGIN
 	PERFORM quantadb_reach_level(7);
 EXCEPTION WHEN OTHERS THEN
-	RAISE WARNING '%', SQLERRM USING HINT = 'The cluster works as before, and raises its version when it needs to.';
+	GET STACKED DIAGNOSTICS reason = PG_EXCEPTION_DETAIL;
+	RAISE WARNING '%', SQLERRM
+		USING DETAIL = reason, HINT = 'The cluster works as before, and raises its version when it needs to.';
 END $$;
 DROP FUNCTION quantadb_reach_level(integer);
