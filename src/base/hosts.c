@@ -288,6 +288,18 @@ qdb_address_failed(const char *host)
 	pthread_mutex_unlock(&mutex);
 }
 
+void
+qdb_forget_failed_addresses(const char *host)
+{
+	pthread_mutex_lock(&mutex);
+	for (int i = 0; i < MAX_LOOKUPS; i++)
+	{
+		if (strcmp(lookups[i].host, host) == 0)
+			lookups[i].failures = 0;
+	}
+	pthread_mutex_unlock(&mutex);
+}
+
 /* ---- addresses shared by all processes of the server ---- */
 
 /*

@@ -55,6 +55,7 @@ extern QdbLookup qdb_find_host(const char *host, int patience_ms, QdbAddresses *
 /* Likewise for one connection attempt: returns the address after the one that failed last. */
 extern QdbLookup qdb_next_address(const char *host, struct sockaddr_storage *address, const char **why);
 extern void qdb_address_failed(const char *host);
+extern void qdb_forget_failed_addresses(const char *host);
 
 /* Records the address of an outgoing (reached) or incoming connection with a member. */
 extern void qdb_note_host(const char *host, const struct sockaddr_storage *address, bool reached);

@@ -42,7 +42,7 @@ typedef struct QdbWorker
 	BgWorkerStartTime start;
 	bool		connects;		/* may connect to a database */
 	bool		restarts;		/* after a second, unless it exits with 0 */
-	bool		notifies;		/* its start and exit set the caller's latch */
+	bool		notifies;		/* its start and exit wake the caller, if that connects */
 	int64		pause_us;		/* from one attempt until it is due again */
 	Datum		arg;
 	const void *extra;			/* copied to bgw_extra */

@@ -89,6 +89,9 @@ leave(int code, Datum arg)
 	qdb_unwatch_queue(qdb_compare_service, QDB_TO_WORKER);
 	if (has_job)
 		put_answer(last_error);
+
+	/* A request that has just come has woken only this process. */
+	qdb_wake_coordinator();
 }
 
 /* Is this node's WAL a prefix of that of the epoch's primary (I3)?  Only then can positions be compared. */

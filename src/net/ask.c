@@ -10,12 +10,14 @@
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 
+#include "base/hosts.h"
 #include "base/status.h"
 #include "server/process.h"
 
 #define UNREACHABLE		"the node is unreachable"
 #define LOOKUP_POLL_MS	10
 #define RECONNECT_US	100000
+#define CONNECT_US		INT64CONST(10000000)
 #define SERVICE_LEVEL	7		/* the streamer of an older member takes no requests to features */
 
 typedef struct Connection
@@ -23,7 +25,7 @@ typedef struct Connection
 	uint64		member;
 	QdbChannel *channel;		/* NULL once it has failed */
 	int64		opened_us;
-	char		failure[QDB_REASON_SIZE];
+	char		failure[QDB_REASON_SIZE];	/* the latest, also of an earlier channel */
 } Connection;
 
 static Connection connections[QDB_MAX_MEMBERS];
@@ -123,10 +125,17 @@ find_connection(uint64 member)
 	return oldest;
 }
 
+/* A repair only repeats its request, so nothing else would show the cause. */
 static void
 fail(Connection *connection, const char *why)
 {
-	snprintf(connection->failure, sizeof(connection->failure), UNREACHABLE ": %s", why);
+	char		failure[QDB_REASON_SIZE];
+
+	snprintf(failure, sizeof(failure), UNREACHABLE ": %s", why);
+	if (strcmp(failure, connection->failure) != 0)
+		ereport(LOG, (errmsg("[cluster] could not ask %s at its replication port: %s",
+							 qdb_member_label(connection->member), why)));
+	strlcpy(connection->failure, failure, sizeof(connection->failure));
 	qdb_channel_close(connection->channel);
 	connection->channel = NULL;
 }
@@ -145,8 +154,16 @@ reconnect(Connection *connection, uint64 id)
 	QdbState   *state = qdb_copy_state();
 	const QdbMember *member = qdb_member_by_id(state, id);
 
-	forget(connection);
-	*connection = (Connection) {id,.opened_us = qdb_now_us()};
+	if (connection->member != id)
+	{
+		forget(connection);
+
+		/* A comparison makes only one attempt, which must go to the address that last worked. */
+		if (member != NULL)
+			qdb_forget_failed_addresses(member->host);
+	}
+	connection->member = id;
+	connection->opened_us = qdb_now_us();
 	if (member != NULL)
 		connection->channel = qdb_call_member(id, member->host, member->replication_port, &hello);
 	else
@@ -188,6 +205,9 @@ receive_from(Connection *connection, QdbFrameType type, QdbMessage *answer)
 	{
 		if (qdb_channel_state(connection->channel) == QDB_CHANNEL_FAILED)
 			fail(connection, qdb_channel_error(connection->channel));
+		else if (qdb_channel_state(connection->channel) == QDB_CHANNEL_CONNECTING &&
+				 qdb_now_us() - connection->opened_us > CONNECT_US)
+			fail(connection, "timed out while connecting");
 		return false;
 	}
 	if (frame.type == type)

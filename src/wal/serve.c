@@ -168,6 +168,7 @@ qdb_serve_hello(QdbStream *stream, const QdbFrame *frame)
 	serve->heard_us = qdb_now_us();
 	qdb_channel_set_queue_limit(stream->channel, QUEUED_BYTES + 2 * QDB_ANSWER_SIZE);
 	forget_acks(stream, hello.member);
+	stream->asker = hello;
 	stream->serve = serve;
 	fill_welcome(&welcome);
 	if (hello.purpose == QDB_FILES_REWIND)
