@@ -18,7 +18,12 @@ my $redo = $c->sql($standby, 'SELECT redo_lsn FROM pg_control_checkpoint()');
 is($c->sql($standby, "SELECT min_recovery_end_lsn - '$redo'::pg_lsn > 2 * 16777216 FROM pg_control_recovery()"), 't', 'recovery needs some segments');
 my $lost = $c->sql($p, "SELECT pg_walfile_name('$redo'::pg_lsn + 16777216)");
 $c->kill_all($standby);
-unlink $c->node($standby)->{data} . "/pg_wal/$lost" or die "$lost: $!";
+# Otherwise it would fetch the segment from another member.
+my ($other) = grep { $_ != $p && $_ != $standby } $c->all;
+$c->sql($p, 'CHECKPOINT');
+$c->wait_replayed($other, $p);
+$c->sql($other, 'CHECKPOINT');
+unlink $c->node($_)->{data} . "/pg_wal/$lost" or die "$lost: $!" for $c->all;
 
 $c->pg_ctl($standby, '-W', '-l', $c->node($standby)->{log}, 'start');
 my $due = "SELECT count(*) FROM quantadb_journal WHERE node = 'n$standby' AND event = 'clone_due' AND reason ~ 'consistent'";
