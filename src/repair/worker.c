@@ -125,6 +125,10 @@ qdb_pages_main(Datum arg)
 			used_us = qdb_now_us();
 		qdb_suspects_tick();
 		is_measuring = qdb_lengths_tick();
+
+		/* Such a round ends with a message to the other members, which an exit would discard (no_copy.c). */
+		if (is_measuring && qdb_shared_repair->unexplained != 0)
+			used_us = qdb_now_us();
 		scrub_ms = is_measuring ? IDLE_MS : qdb_scrub_pages();
 		if (!qdb_has_suspects() && !is_measuring &&
 			(qdb_now_us() - started_us > SCRUB_US || (scrub_ms < 0 && qdb_now_us() - used_us > LINGER_US)))
