@@ -26,6 +26,7 @@ static const char *const unsettled_query =
 "SELECT coalesce(min('node ' || name || CASE WHEN state = 'replica' THEN ' is behind' ELSE ' is not streaming' END)"
 "   FILTER (WHERE state NOT IN ('primary', 'replica') OR lag_bytes > 16 * 1024 * 1024),"
 "  CASE WHEN NOT bool_or(state = 'primary') THEN 'there is no primary' END,"
+"  CASE WHEN count(*) FILTER (WHERE state = 'primary') > 1 THEN 'the former primary has not restarted' END,"
 "  CASE WHEN $1::bool AND NOT bool_or(eligible AND state = 'replica') THEN 'no standby can become the primary' END),"
 " sum(resync_done) FROM quantadb_nodes WHERE role <> 'router'";
 
