@@ -87,6 +87,16 @@ sub build_releases
 	return;
 }
 
+# Builds the library without its optional features, for the same choice of servers.  Returns $path.
+sub build_reduced
+{
+	my ($path, $conda_major) = @_;
+	my $library = local $ENV{ALSO_BUILD} = 'build/reduced/quantadb.so';
+	$conda_major ? output_of('test/scripts/other_postgres.sh', $conda_major) : run_or_die($make, '-s', $library);
+	run_or_die('cp', $conda_major ? "build/pg$conda_major/$library" : $library, $path);
+	return $path;
+}
+
 sub prepare
 {
 	$work = abs_path(tempdir('quantadb-test-XXXXXX', DIR => temporary_place()));
@@ -132,13 +142,9 @@ sub prepare
 		run_or_die($make, '-s', 'build/merge_rules/quantadb.so');
 		run_or_die('cp', 'build/merge_rules/quantadb.so', $server_env{QUANTADB_RULES_LIBRARY} = "$work/merge_rules.so");
 	}
-	if (any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaReduced/ } @tests)
-	{
-		my $library = local $ENV{ALSO_BUILD} = 'build/reduced/quantadb.so';
-		$conda ? output_of('test/scripts/other_postgres.sh', $conda) : run_or_die($make, '-s', $library);
-		$server_env{QUANTADB_REDUCED_LIBRARY} = "$work/reduced.so";
-		run_or_die('cp', $conda ? "build/pg$conda/$library" : $library, "$work/reduced.so");
-	}
+	my @reduced = grep { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaReduced/ } @tests;
+	$server_env{QUANTADB_REDUCED_LIBRARY} = build_reduced("$work/reduced.so", $conda) if any { !$_->{on_18} } @reduced;
+	build_reduced("$work/reduced_on_18.so", 18) if $server_env{QUANTADB_NEW_BINDIR} && any { $_->{on_18} } @reduced;
 	if (!$conda && any { $_->{file} && Schedule::read_file($_->{file}) =~ /use QuantaWalgen/ } @tests)
 	{
 		run_or_die($make, '-s', 'build/walgen/walgen.so');
@@ -185,6 +191,7 @@ sub command_of
 	my %env = (%server_env, HOME => $test->{data}, TMPDIR => $test->{data}, QUANTADB_SLOT => $slot);
 	@env{qw(PG_BINDIR PATH QUANTADB_RELEASES)} = ($env{QUANTADB_NEW_BINDIR}, "$env{QUANTADB_NEW_BINDIR}:$env{PATH}", "$work/releases_on_18")
 	  if $test->{on_18};
+	$env{QUANTADB_REDUCED_LIBRARY} = "$work/reduced_on_18.so" if $test->{on_18};
 	my @command = (qw(env -C), $work, (map { "$_=$env{$_}" } sort keys %env), @{ $test->{server} });
 	unshift @command, qw(runuser -u postgres --) if !$test->{root} && ($isolated || $> == 0);
 	return (@timeout, @command) if !$isolated;
