@@ -9,7 +9,7 @@ my $c = QuantaCluster->new(n => 1);
 $c->create_first(1);
 $c->init(1);
 plan skip_all => 'the server lacks ICU'
-  if $c->sql(1, q{SELECT count(*) FROM pg_collation WHERE collprovider = 'i'}) == 0;
+  if $c->sql(1, q{SELECT count(*) FROM pg_collation WHERE collname = 'und-x-icu'}) == 0;
 
 sub answer
 {
