@@ -250,24 +250,35 @@ check_after_abort(ResourceReleasePhase phase, bool is_commit, bool is_top_level,
 }
 
 static void
-observe(const ErrorData *error)
+observe(const ErrorData *error, const char *description)
 {
 	static bool is_registered = false;
 
 	if (error->saved_errno == EIO && error->sqlerrcode == ERRCODE_IO_ERROR)
-		request_clone(error->detail);
+		request_clone(description);
 	if (!is_registered)
 		RegisterResourceReleaseCallback(check_after_abort, NULL);
 	is_registered = has_failed = true;
 }
 
+static bool
+names_status_file(const char *text)
+{
+	return text != NULL && (strstr(text, "pg_xact/") != NULL || strstr(text, "pg_multixact/") != NULL);
+}
+
 static void
 on_message(ErrorData *error)
 {
-	if (error->elevel >= ERROR && error->elevel < PANIC && error->filename != NULL && error->detail != NULL &&
-		strcmp(error->filename, "slru.c") == 0 && IsTransactionState() && has_tables() &&
-		(strstr(error->detail, "pg_xact/") != NULL || strstr(error->detail, "pg_multixact/") != NULL))
-		observe(error);
+	if (error->elevel >= ERROR && error->elevel < PANIC && error->filename != NULL &&
+		strcmp(error->filename, "slru.c") == 0 && IsTransactionState() && has_tables())
+	{
+		/* PostgreSQL 19 names the file in the message, and earlier versions in the detail. */
+		const char *description = names_status_file(error->message) ? error->message : error->detail;
+
+		if (names_status_file(description))
+			observe(error, description);
+	}
 	if (next_log != NULL)
 		next_log(error);
 }

@@ -44,7 +44,7 @@ $c->start(3);
 await_members($c);
 unlike($c->log_of(3), qr/damage found/, 'a gap that the member has always had is no damage');
 unlink $c->file(3, $old) or die "unlink: $!";
-like(join(' ', $c->sql_try(3, "SELECT pg_xact_status('$xid')")), qr/could not access status/, 'a query misses a file');
+like(join(' ', $c->sql_try(3, "SELECT pg_xact_status('$xid')")), qr/open file "$old"/, 'a query misses a file');
 $c->becomes(sub { $c->log_of(3) }, qr/file "$old" is missing.*Clone is complete.*Stream connected/s, 'which is cloned');
 await_members($c);
 $c->checkpoint(1);
