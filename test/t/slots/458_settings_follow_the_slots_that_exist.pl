@@ -123,6 +123,5 @@ $c->sql(4, 'CREATE TABLE t AS SELECT 1 AS x');
 $c->kill_all(4);
 $c->start(4);
 is($c->sql(4, q{SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'consumer'}),
-	QuantaCluster::server_version() >= 19 ? 'reserved' : 'lost',
-	'a promoted copy loses the slot if its WAL cannot be decoded');
+	'lost', 'a promoted copy loses the slot, and starts again');
 done_testing();
