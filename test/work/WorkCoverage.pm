@@ -16,7 +16,7 @@ my %impossible = (
 	'XLOG/NOOP' => 'PostgreSQL writes none',
 	'XLOG/FPW_CHANGE' => 'a member keeps full_page_writes on',
 	'Heap/HOT_UPDATE+INIT' => 'the old version is on the same page',
-	'Gist/ASSIGN_LSN' => 'only wal_level = minimal writes it',
+	map({ ("$_/ASSIGN_LSN" => 'only wal_level = minimal writes it') } qw(Gist XLOG)),
 	map({ $_ => 'no statement has this tag' } '???', 'ALTER ACCESS METHOD', 'ALTER CAST', 'ALTER CONSTRAINT',
 		'ALTER TRANSFORM', 'CLOSE', 'COPY FROM', 'CREATE CONSTRAINT', 'CREATE ROUTINE', 'DISCARD', 'DROP CONSTRAINT',
 		'LOGIN'));
@@ -33,7 +33,9 @@ my %needs = (
 		'COMMIT PREPARED', 'ROLLBACK PREPARED' ],
 	transactions => [qw(CLOG/ZEROPAGE CLOG/TRUNCATE CommitTs/ZEROPAGE CommitTs/TRUNCATE MultiXact/TRUNCATE_ID
 		XLOG/NEXTOID)],
-	observer => ['SECURITY LABEL']);
+	observer => ['SECURITY LABEL'],
+	# No work has this one.  t/logical_replication_of_19 creates the first logical slot with wal_level = replica.
+	first_slot => ['XLOG/LOGICAL_DECODING_STATUS_CHANGE']);
 
 # Compiles observer.c, and returns the library's path.
 sub build_observer

@@ -40,6 +40,7 @@ sub new
 	$self->{coverage} = WorkCoverage->new($self->{client}, $self->{oracle}->client, $observer);
 	$self->{values} = { prepared => 1, observer => $observer, logical => $options{site}, timestamps => $options{site},
 		megabytes => 1 };
+	$self->{values}{version_19} = QuantaCluster::server_version() >= 19;
 	$self->{generator} = WorkGenerator->new($self->{seed}, %{ $self->{values} });
 	return $self;
 }

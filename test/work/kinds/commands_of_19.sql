@@ -1,0 +1,10 @@
+-- The commands that PostgreSQL 19 has added.
+--@ needs version_19
+--@ transaction
+CREATE TABLE t (id int PRIMARY KEY, pad text) USING <am>;
+INSERT INTO t SELECT g, md5(g::text) FROM generate_series(<rows>, 1, -1) g;
+--@ transaction open
+DELETE FROM t WHERE id % 3 = 0;
+REPACK t USING INDEX t_pkey;
+--@ alone
+WAIT FOR LSN '0/1' WITH (MODE 'primary_flush');
