@@ -116,12 +116,15 @@ $c->wait_for(sub { $c->sql(2, 'SELECT why_not FROM quantadb_status()') =~ /remov
 $c->sql_try(2, 'SELECT quantadb_leave()');
 $c->becomes(sub { $c->state(2) }, 'inert', 'a replica with the slot leaves, and keeps running');
 
+# By default a promoted copy loses its slots in any case, which would hide the rule for wal_level.
 copy_volume($c, 4, 3);
+QuantaCluster::append_file($c->node(4)->{data} . '/postgresql.auto.conf', "quantadb.keep_slots_after_loss = on\n");
 $c->start(4);
 $c->sql(4, 'SELECT pg_promote()');
 $c->sql(4, 'CREATE TABLE t AS SELECT 1 AS x');
 $c->kill_all(4);
 $c->start(4);
 is($c->sql(4, q{SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'consumer'}),
-	'lost', 'a promoted copy loses the slot, and starts again');
+	QuantaCluster::server_version() >= 19 ? 'reserved' : 'lost',
+	'a promoted copy loses the slot if its WAL cannot be decoded');
 done_testing();
