@@ -34,8 +34,7 @@ my %needs = (
 	transactions => [qw(CLOG/ZEROPAGE CLOG/TRUNCATE CommitTs/ZEROPAGE CommitTs/TRUNCATE MultiXact/TRUNCATE_ID
 		XLOG/NEXTOID)],
 	observer => ['SECURITY LABEL'],
-	# No work has this one.  t/logical_replication_of_19 creates the first logical slot with wal_level = replica.
-	first_slot => ['XLOG/LOGICAL_DECODING_STATUS_CHANGE']);
+	wal_level_replica => ['XLOG/LOGICAL_DECODING_STATUS_CHANGE']);
 
 # Compiles observer.c, and returns the library's path.
 sub build_observer

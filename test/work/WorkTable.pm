@@ -39,8 +39,7 @@ sub new
 	$self->{oracle}->client->{parameters}{session_preload_libraries} = $observer;
 	$self->{coverage} = WorkCoverage->new($self->{client}, $self->{oracle}->client, $observer);
 	$self->{values} = { prepared => 1, observer => $observer, logical => $options{site}, timestamps => $options{site},
-		megabytes => 1 };
-	$self->{values}{version_19} = QuantaCluster::server_version() >= 19;
+		wal_level_replica => !$options{site}, version_19 => QuantaCluster::server_version() >= 19, megabytes => 1 };
 	$self->{generator} = WorkGenerator->new($self->{seed}, %{ $self->{values} });
 	return $self;
 }
