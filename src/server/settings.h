@@ -102,10 +102,12 @@ qdb_find_setting(const char *name)
 /* Access a type-specific field.  "type" is string, bool, etc. */
 #if PG_VERSION_NUM >= 190000
 #define qdb_check_hook(setting, type)	((setting)->_##type.check_hook)
+#define qdb_current_value(setting, type)	(*(setting)->_##type.variable)
 #define qdb_default_value(setting, type, boot) \
 	((boot) ? (setting)->_##type.boot_val : (setting)->_##type.reset_val)
 #else
 #define qdb_check_hook(setting, type)	(((struct config_##type *) (setting))->check_hook)
+#define qdb_current_value(setting, type)	(*((struct config_##type *) (setting))->variable)
 #define qdb_default_value(setting, type, boot) \
 	((boot) ? ((struct config_##type *) (setting))->boot_val : ((struct config_##type *) (setting))->reset_val)
 #endif
@@ -184,6 +186,15 @@ qdb_parse_lsn(const char *text, bool *bad)
 #endif
 }
 
+/* PostgreSQL shows only six digits, which may not be the same number. */
+static inline const char *
+qdb_real_text(double value)
+{
+	const char *text = psprintf("%g", value);
+
+	return strtod(text, NULL) == value ? text : psprintf("%.17g", value);
+}
+
 /*
  * Format a value as input for SET.  It can be a value on the transaction's
  * stack, or NULL for the current value.
@@ -191,6 +202,8 @@ qdb_parse_lsn(const char *text, bool *bad)
 static inline const char *
 qdb_setting_text(struct config_generic *setting, const config_var_value *value)
 {
+	if (value == NULL && setting->vartype == PGC_REAL)
+		return qdb_real_text(qdb_current_value(setting, real));
 	if (value == NULL)
 		return GetConfigOption(setting->name, false, false);
 	switch (setting->vartype)
@@ -200,7 +213,7 @@ qdb_setting_text(struct config_generic *setting, const config_var_value *value)
 		case PGC_INT:
 			return psprintf("%d", value->val.intval);
 		case PGC_REAL:
-			return psprintf("%g", value->val.realval);
+			return qdb_real_text(value->val.realval);
 		case PGC_ENUM:
 			/* The argument has a different struct type since 19. */
 			return config_enum_lookup_by_value((void *) setting, value->val.enumval);

@@ -16,7 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/state/state.h"
+#include "router/backend/state/defaults.h"
 
 #include "catalog/pg_authid.h"
 #include "common/hashfn.h"
@@ -165,6 +165,7 @@ qdb_pack_settings(StringInfo packed)
 	if (OidIsValid(qdb_default_role()))
 		appendStringInfo(packed, "%c%u\n", QDB_EXTRA_ROLE, qdb_default_role());
 	qdb_pack_libraries(packed);
+	qdb_pack_primary_defaults(packed);
 	qdb_pack_sequence_names(packed);
 	qdb_pack_unlogged_use(packed);
 	qdb_pack_login_statements(packed);
@@ -259,6 +260,12 @@ qdb_save_server_defaults(void)
 }
 
 static Entry
+built_in_default(const char *name)
+{
+	return (Entry) {name, NULL, PGC_SUSET, BOOTSTRAP_SUPERUSERID, PGC_S_DEFAULT};
+}
+
+static Entry
 server_default(const char *name)
 {
 	ListCell   *cell;
@@ -275,10 +282,7 @@ server_default(const char *name)
 	 * The setting was not defined then: it is a custom setting, or belongs to
 	 * a library that was loaded later.
 	 */
-	return (Entry)
-	{
-		name, NULL, PGC_SUSET, BOOTSTRAP_SUPERUSERID, PGC_S_DEFAULT
-	};
+	return built_in_default(name);
 }
 
 /*
@@ -328,10 +332,8 @@ is_only_named(const Entry *entry)
 }
 
 static void
-undo_role_default(struct config_generic *setting)
+replace_default(struct config_generic *setting, Entry entry)
 {
-	Entry		entry = server_default(setting->name);
-
 	if ((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && is_only_named(&entry))
 	{
 		lower_source(setting);
@@ -369,7 +371,9 @@ restore_defaults(List *defaults)
 	for (int i = 0; i < n; i++)
 	{
 		if (is_settable(all[i]) && has_role_default(all[i]) && !has_default_for(defaults, all[i]->name))
-			undo_role_default(all[i]);
+			replace_default(all[i], server_default(all[i]->name));
+		if (qdb_has_primary_defaults && qdb_has_shared_default(all[i]) && !has_default_for(defaults, all[i]->name))
+			replace_default(all[i], built_in_default(all[i]->name));
 	}
 	foreach(cell, defaults)
 	{
@@ -404,9 +408,18 @@ take_entry(QdbBytes *packed)
 	return entry;
 }
 
+static void
+add_primary_default(List **defaults, char *line)
+{
+	Entry		entry = {.context = PGC_SIGHUP,.role = BOOTSTRAP_SUPERUSERID,.source = PGC_S_FILE};
+
+	if (qdb_unpack_primary_default(line, &entry.name, &entry.value))
+		*defaults = lappend(*defaults, memcpy(palloc(sizeof(entry)), &entry, sizeof(entry)));
+}
+
 /* Returns the default role, if the session has one. */
 static Oid
-unpack_extras(QdbBytes packed)
+unpack_extras(QdbBytes packed, List **defaults)
 {
 	const char *text = (const char *) packed.data;
 	uint32		start = packed.length;
@@ -428,6 +441,8 @@ unpack_extras(QdbBytes packed)
 			qdb_restore_unlogged_use(strtou64(line + 1, NULL, 10));
 		else if (line[0] == QDB_EXTRA_DEALLOCATED)
 			qdb_drop_login_statement(atoi(line + 1));
+		else if (line[0] == QDB_EXTRA_DEFAULT)
+			add_primary_default(defaults, line + 1);
 		else if (line[0] == QDB_EXTRA_ROLE)
 			role = atooid(line + 1);
 	}
@@ -456,7 +471,7 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	if (!qdb_remove_seal("settings", &packed))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
 	qdb_forget_unlogged_use();
-	default_role = unpack_extras(packed);
+	default_role = unpack_extras(packed, &defaults);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{
 		if (!reloaded || entry->source >= PGC_S_GLOBAL || is_only_named(entry))

@@ -29,6 +29,7 @@ extern void qdb_report_session_state(bool idle);
 typedef enum QdbExtraKind
 {
 	QDB_EXTRA_LIBRARY = 'L',
+	QDB_EXTRA_DEFAULT = 'P',	/* from the primary's configuration; see defaults.c */
 	QDB_EXTRA_ROLE = 'R',		/* the role that RESET ROLE returns to */
 	QDB_EXTRA_DRAWN = 'C',		/* a sequence that has a value for currval() */
 	QDB_EXTRA_LOST = 'X',		/* one that had it in an earlier backend */
