@@ -108,8 +108,10 @@ my $grace = QuantaSession->dial($c, 3)->put(message('', pack('n n', 3, 0) . "use
 my $salt = substr(read_bytes($grace->{socket}, 13, time + 60), 9);
 
 my $startup = pack('n n', 3, 0) . "user\0postgres\0\0";
+my %no_packet = (HTTP => "GET / HTTP/1.1\r\n\r\n", 'no length' => "\0\0\0\0", Terminate => message('X', ''));
+is(QuantaSession->dial($c, 3)->put($no_packet{$_})->answer, 'closed', "no message: $_") for sort keys %no_packet;
 my %bad = (
-	HTTP => "GET / HTTP/1.1\r\n\r\n", 'no length' => "\0\0\0\0", 'no end' => message('', substr($startup, 0, -3)),
+	'no end' => message('', substr($startup, 0, -3)),
 	'bytes before TLS' => message('', pack('n n', 1234, 5679)) . message('', $startup));
 is(QuantaSession->dial($c, 3)->put($bad{$_})->answer, 'FATAL:08P01 closed', "refused: $_") for sort keys %bad;
 is(QuantaSession->new($c, 3)->put(message('q', "\2"))->answer, 'FATAL:08P01 closed', 'a client sends no notes');

@@ -215,10 +215,13 @@ take_packet(QdbSession *session)
 	uint32		code;
 	QdbBytes	rest;
 
-	/* The length includes itself, but PostgreSQL's limit does not. */
+	/*
+	 * The length includes itself, but PostgreSQL's limit does not.  Like PostgreSQL, we send no error, because
+	 * node-postgres gets here with a Terminate message if a connection is closed at once.
+	 */
 	if (length < 8 || length - 4 > MAX_STARTUP_PACKET_LENGTH)
 	{
-		qdb_refuse_session(session, "08P01", "invalid length of startup packet", NULL, "Connect to this port with a PostgreSQL client.");
+		qdb_end_session(session);
 		return;
 	}
 	if (in->length < length)
