@@ -188,6 +188,16 @@ qdb_request_add_answer(QdbClientRequest *request, char type)
 }
 
 bool
+qdb_request_add_begin(QdbClientRequest *request)
+{
+	bool		had_results = request->has_results;
+	bool		is_new = qdb_request_add_answer(request, QDB_MSG_COMMAND_COMPLETE);
+
+	request->has_results = had_results;
+	return is_new;
+}
+
+bool
 qdb_request_awaits_nothing(const QdbClientRequest *request)
 {
 	return request->open && !request->closed && !request->copying && request->messages > 0 && request->answered >= request->messages;

@@ -113,6 +113,9 @@ extern void qdb_request_add_message(QdbClientRequest *request, char type);
 /* Records a server message other than ReadyForQuery.  Returns false if the client has already received it. */
 extern bool qdb_request_add_answer(QdbClientRequest *request, char type);
 
+/* The same for the CommandComplete of a BEGIN.  That is no result, because another server would give the same one. */
+extern bool qdb_request_add_begin(QdbClientRequest *request);
+
 /* Prepares for receiving the response again from its beginning. */
 extern void qdb_request_rewind(QdbClientRequest *request);
 

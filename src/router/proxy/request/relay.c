@@ -328,12 +328,14 @@ handle_note(QdbSession *session, QdbBytes body)
  * errors until it rolls back, and no statement that was meant to be in a transaction commits on its
  * own.
  */
-static void
-follow_tag(QdbSession *session, QdbBytes body)
+static bool
+begins_block(QdbSession *session, QdbBytes body)
 {
 	const char *tag = session->relay.in_block ? NULL : qdb_take_string(&body);
+	bool		begins = tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
 
-	session->relay.in_block |= tag != NULL && (strcmp(tag, "BEGIN") == 0 || strcmp(tag, "START TRANSACTION") == 0);
+	session->relay.in_block |= begins;
+	return begins;
 }
 
 /* Is this a PANIC, or the warning that a backend sends when it receives SIGQUIT? */
@@ -415,7 +417,8 @@ qdb_handle_server_message(QdbSession *session, const QdbMessage *message)
 			qdb_statement_confirmed(&session->statements);
 			break;
 		case QDB_MSG_COMMAND_COMPLETE:
-			follow_tag(session, message->body);
+			if (begins_block(session, message->body) && session->request.open)
+				return qdb_request_add_begin(&session->request);
 			if (session->split != NULL && message->body.length > strlen("SELECT"))
 				session->split->has_selected |= memcmp(message->body.data, "SELECT", strlen("SELECT")) == 0;
 			break;
