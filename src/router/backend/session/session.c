@@ -16,6 +16,8 @@
 #include "storage/ipc.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
+#include "utils/timeout.h"
+#include "utils/timestamp.h"
 
 const QdbRouteHello *qdb_route_hello = NULL;
 const QdbReplayHooks *qdb_replay = NULL;
@@ -139,7 +141,8 @@ qdb_use_shmem(const char *name, Size size, bool starts, bool *is_new)
  * If the router vanishes while a response is on its way, TCP sends no keepalive, and retransmits for a quarter of an
  * hour.  TCP_USER_TIMEOUT shortens that, but it also ends a connection whose window stays closed, as it does if the
  * router waits for a slow client.  So we use it only while our output is too short to close the window.  A router
- * forwards a request when it has read the previous response, so earlier responses do not count.
+ * forwards a request when it has read the previous response, so earlier responses do not count.  After longer output,
+ * a timer looks whether the router's machine still answers.
  */
 
 /* A response and the notifications that follow it can each have this size. */
@@ -147,15 +150,56 @@ qdb_use_shmem(const char *name, Size size, bool starts, bool *is_new)
 
 /* The same as with the keepalives of router/backend/login/accept.c. */
 #define TIMEOUT_MS		20000
+#define CHECK_MS		2000
 
 int64		qdb_short_output_left = SHORT_BYTES;
 
 static int	applied_ms = 0;		/* -1 if PostgreSQL has set the option */
 
+static bool
+has_keepalives(void)
+{
+	return tcp_keepalives_idle != 0 || tcp_keepalives_interval != 0 || tcp_keepalives_count != 0;
+}
+
+/*
+ * Runs in a signal handler.  A closed window is probed at ever longer intervals, so silence counts only once two
+ * attempts are unanswered.  The backend then fails to send or receive, as after a timeout of TCP.
+ */
+static void
+check_peer(void)
+{
+	struct tcp_info info;
+	socklen_t	length = sizeof(info);
+	int			saved_errno = errno;
+
+	if (getsockopt(MyProcPort->sock, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 &&
+		info.tcpi_last_ack_recv >= TIMEOUT_MS && info.tcpi_retransmits + info.tcpi_probes > 2)
+		(void) shutdown(MyProcPort->sock, SHUT_RDWR);
+	errno = saved_errno;
+}
+
+/* An error disables all timeouts, but more output follows it. */
+static void
+watch_peer(bool wanted)
+{
+	static TimeoutId timer = MAX_TIMEOUTS;
+
+	if (wanted && timer == MAX_TIMEOUTS)
+		timer = RegisterTimeout(USER_TIMEOUT, check_peer);
+	if (timer == MAX_TIMEOUTS || wanted == get_timeout_active(timer))
+		return;
+	if (wanted)
+		enable_timeout_every(timer, TimestampTzPlusMilliseconds(GetCurrentTimestamp(), CHECK_MS), CHECK_MS);
+	else
+		disable_timeout(timer, false);
+}
+
 /* A failure is not reported, because we are in the middle of sending a message. */
 static void
 apply_timeout(int ms)
 {
+	watch_peer(ms == 0 && tcp_user_timeout == 0 && !has_keepalives() && qdb_is_serving());
 	if (tcp_user_timeout != 0)
 		applied_ms = -1;
 	else if (ms != applied_ms)
@@ -175,9 +219,7 @@ qdb_begin_long_output(void)
 void
 qdb_end_output(void)
 {
-	bool		has_keepalives = tcp_keepalives_idle != 0 || tcp_keepalives_interval != 0 || tcp_keepalives_count != 0;
-
-	apply_timeout(qdb_short_output_left < 0 || has_keepalives ? 0 : TIMEOUT_MS);
+	apply_timeout(qdb_short_output_left < 0 || has_keepalives() ? 0 : TIMEOUT_MS);
 	if (!qdb_unread_input())
 		qdb_short_output_left = SHORT_BYTES;
 }
