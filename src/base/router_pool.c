@@ -40,6 +40,7 @@ typedef struct PoolShmem
 
 void		(*qdb_read_elsewhere) (void) = NULL;
 void		(*qdb_wait_elsewhere) (void) = NULL;
+void		(*qdb_check_catalog_read) (void) = NULL;
 void		(*qdb_log_exclusive_locks) (void) = NULL;
 void		(*qdb_announce_commit) (void) = NULL;
 void		(*qdb_withdraw_commit) (bool committed) = NULL;

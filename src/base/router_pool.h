@@ -55,6 +55,9 @@ extern void (*qdb_withdraw_commit) (bool committed);
 /* Called before a transaction with such locks commits or is prepared.  It reads the catalogs, so it can wait. */
 extern void (*qdb_log_exclusive_locks) (void);
 
+/* session/reads.c sets this.  Raises an error if a strict session must not be shown this primary's catalog. */
+extern void (*qdb_check_catalog_read) (void);
+
 /* The backend is inspecting or restoring its session for the router.  That is not a read, and must not wait. */
 extern bool qdb_in_router_work;
 

@@ -318,6 +318,8 @@ executor_start(QueryDesc *query, int eflags)
 		if (gate != QDB_GATE_INERT)
 			qdb_check_collations_of_query(query->plannedstmt);
 	}
+	else if (!IsParallelWorker())
+		qdb_check_strict_catalog();
 	if (!IsParallelWorker())
 		qdb_refuse_doubtful_read(gate, query->plannedstmt);
 	qdb_lift_read_only();
@@ -467,6 +469,7 @@ qdb_install_hooks(void)
 	qdb_ask_features(callbacks, session_callbacks);
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
+	qdb_check_catalog_read = qdb_check_strict_catalog;
 	qdb_watch_commands();
 	qdb_watch_logins();
 	qdb_install_locales();

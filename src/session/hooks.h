@@ -120,6 +120,7 @@ extern void qdb_check_lag(QdbGate gate, const PlannedStmt *plan);
 
 /* When a wait of a read that begins now ends; monotonic us. */
 extern int64 qdb_read_deadline(void);
+extern void qdb_check_strict_catalog(void);
 extern void qdb_check_postmaster(void);
 extern void qdb_check_snapshot(QdbGate gate);
 

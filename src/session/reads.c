@@ -314,6 +314,14 @@ check_strict(QdbGate gate)
 					 is_auto ? "session" : "eventual")));
 }
 
+/* A description or a plan shows the catalog, although no query runs. */
+void
+qdb_check_strict_catalog(void)
+{
+	if (!qdb_in_router_work && (qdb_read_consistency == QDB_READ_STRICT || qdb_route == QDB_ROUTE_AUTO))
+		check_strict(qdb_wait_for_promotion(qdb_check_gate()));
+}
+
 /*
  * After the snapshot.  When the postmaster dies, waits for a quorum end and
  * their commits become visible in the processes that are left; none of them

@@ -365,6 +365,19 @@ start_replication_session(const char *status)
 	return qdb_server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, status, 1);
 }
 
+/* No hook sees a Describe of a statement.  Its response is the only one that describes parameters before rows. */
+static void
+check_description(char type)
+{
+	static char last_type = 0;
+	bool		describes_rows = last_type == QDB_MSG_PARAMETER_DESCRIPTION && type == QDB_MSG_ROW_DESCRIPTION;
+
+	if (type != QDB_MSG_NOTICE && type != QDB_NOTE)
+		last_type = type;
+	if (describes_rows && qdb_phase == QDB_PHASE_SERVING)
+		qdb_check_catalog_read();
+}
+
 /* Handles the first message of a connection, which shows whether the peer is a router. */
 static int
 put_first(char type, const char *body, size_t length)
@@ -424,6 +437,7 @@ put_message(char type, const char *body, size_t length)
 		return type == QDB_NOTE ? qdb_server_methods->putmessage(type, body, length) : 0;
 	if (qdb_belongs_to_supply(type, (QdbBytes) {(const uint8 *) body, length}))
 		return 0;
+	check_description(type);
 	if (type == QDB_MSG_CLOSE_COMPLETE)
 		qdb_track_close();
 	if (type == QDB_MSG_ERROR)
