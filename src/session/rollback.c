@@ -57,8 +57,14 @@ qdb_flush_abort(void)
 static void
 on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
 {
-	if (event == SUBXACT_EVENT_ABORT_SUB)
-		qdb_flush_abort();
+	if (event != SUBXACT_EVENT_ABORT_SUB)
+		return;
+	qdb_flush_abort();
+
+	/* Standbys keep the exclusive locks of a subtransaction until they get this record, which nothing else flushes. */
+	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0 && TransactionIdIsValid(GetCurrentTransactionIdIfAny()) &&
+		qdb_shared != NULL && qdb_shared->member)
+		XLogSetAsyncXactLSN(qdb_insert_end());
 }
 
 void
