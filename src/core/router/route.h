@@ -188,6 +188,7 @@ typedef enum QdbOutcome
 #define QDB_SUPPLY_UNNAMED		'U' /* has a signature as its shape; a Parse
 									 * follows, and gets no ParseComplete */
 #define QDB_SUPPLY_TURN		'T'	/* the body is a TURN note */
+#define QDB_SUPPLY_CANCEL		'X' /* the next request has been canceled; since cluster version 7 */
 #define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
 #define QDB_SUPPLY_NO_MORE		'.'
 

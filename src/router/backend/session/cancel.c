@@ -52,6 +52,13 @@ qdb_end_keeping_cancel(void)
 	keeping = false;
 }
 
+/* For a cancel request that the router has received before it sent us the request. */
+void
+qdb_keep_cancel(void)
+{
+	kept = true;
+}
+
 bool
 qdb_has_kept_cancel(void)
 {

@@ -151,6 +151,7 @@ qdb_count_output(size_t length)
 /* ---- cancel.c ---- */
 extern void qdb_begin_keeping_cancel(void);
 extern void qdb_end_keeping_cancel(void);
+extern void qdb_keep_cancel(void);
 extern bool qdb_has_kept_cancel(void);
 extern void qdb_check_kept_cancel(void);
 extern void qdb_forget_kept_cancel(void);

@@ -15,6 +15,8 @@
  */
 #include "router/backend/statements/statements.h"
 
+#include "access/xact.h"
+#include "catalog/pg_class.h"
 #include "commands/prepare.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
@@ -27,6 +29,7 @@
 #include "utils/fmgroids.h"
 #include "utils/hsearch.h"
 #include "utils/memutils.h"
+#include "utils/snapmgr.h"
 
 #include "base/router_pool.h"
 
@@ -308,6 +311,8 @@ receive_after_close(void)
 		qdb_expect_unnamed(item.shape);
 		work.quiet = true;		/* until the end of the Parse that follows */
 	}
+	else if (item.kind == QDB_SUPPLY_CANCEL)
+		qdb_keep_cancel();
 	else if (item.kind == QDB_SUPPLY_TURN && on_turn != NULL)
 	{
 		/* A transaction returns to the context in which it began, and can outlast this call. */
@@ -320,12 +325,37 @@ receive_after_close(void)
 	return item.kind != 0;
 }
 
+/*
+ * PostgreSQL analyzes a supplied statement between the two messages that describe it.  Unless a snapshot is active, it
+ * takes the first one of the transaction for that, after which SET TRANSACTION fails.  Analysis reads only the catalog.
+ */
+static void
+spare_first_snapshot(char type)
+{
+	static bool has_pushed = false;
+
+	if (type == QDB_MSG_PARAMETER_DESCRIPTION && IsTransactionState() && !FirstSnapshotSet && !ActiveSnapshotSet())
+	{
+		PushActiveSnapshot(GetCatalogSnapshot(RelationRelationId));
+		has_pushed = true;
+	}
+	else if (has_pushed && (type == QDB_MSG_ROW_DESCRIPTION || type == QDB_MSG_NO_DATA))
+	{
+		PopActiveSnapshot();
+		has_pushed = false;
+	}
+	else if (type == QDB_MSG_ERROR)
+		has_pushed = false;		/* the abort pops it */
+}
+
 /* Called for each message that the backend sends.  Returns true if it is not a response to the client's messages. */
 bool
 qdb_belongs_to_supply(char type, QdbBytes body)
 {
 	const CachedPlanSource *parsed;
 
+	if (accepted != NULL)
+		spare_first_snapshot(type);
 	if (quiet && (type == QDB_MSG_PARSE_COMPLETE || type == QDB_MSG_ERROR))
 	{
 		quiet = false;

@@ -358,6 +358,13 @@ qdb_supply_turn(QdbLink *link, const QdbTurn *turn)
 	qdb_buffer_clear(&message);
 }
 
+/* A cancel request of the protocol could overtake the request that follows. */
+void
+qdb_supply_cancel(QdbLink *link)
+{
+	send_ahead(link, QDB_SUPPLY_CANCEL, NULL);
+}
+
 /* ---- the move ---- */
 
 /* Follows RESTORE. */
