@@ -24,18 +24,15 @@
 #include "commands/portalcmds.h"
 #include "miscadmin.h"
 #include "server/handlers.h"
-#include "server/process.h"
 #include "storage/latch.h"
-#include "storage/lock.h"
-#include "storage/lwlock.h"
 #include "storage/proc.h"
-#include "storage/procarray.h"
 #include "utils/snapmgr.h"
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
 #include "base/base.h"
 #include "base/router_pool.h"
+#include "base/wal/holdup.h"
 #include "server/wait_event.h"
 
 #define MIN_POLL_MS		1
@@ -43,65 +40,6 @@
 
 /* Replay is seen to wait for snapshots so often in a row before one is taken for the cause. */
 #define SEEN_WAITING	3
-
-/*
- * Does anybody wait for a lock on a relation that this process has?  Queries of a standby
- * take none that conflict with each other's: it is replay, or stands behind it.
- */
-static bool
-holds_wanted_lock(void)
-{
-	bool		found = false;
-
-	for (int i = 0; i < NUM_LOCK_PARTITIONS && !found; i++)
-	{
-		QdbSharedList *queue = &MyProc->myProcLocks[i];
-		PROCLOCK   *held;
-
-		LWLockAcquire(LockHashPartitionLockByIndex(i), LW_SHARED);
-		for (held = qdb_shared_list_next(queue, (QdbSharedLink *) NULL, PROCLOCK, procLink);
-			 held != NULL && !found;
-			 held = qdb_shared_list_next(queue, &held->procLink, PROCLOCK, procLink))
-		{
-			LOCK	   *lock = held->tag.myLock;
-
-			found = held->holdMask != 0 && qdb_lock_is_awaited(lock) &&
-				lock->tag.locktag_type == LOCKTAG_RELATION;
-		}
-		LWLockRelease(LockHashPartitionLockByIndex(i));
-	}
-	return found;
-}
-
-/* Only the startup process has that to wait for. */
-static bool
-replay_awaits_snapshots(void)
-{
-	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
-	{
-		if (*(volatile uint32 *) &GetPGProcByNumber(MaxBackends + i)->wait_event_info ==
-			WAIT_EVENT_RECOVERY_CONFLICT_SNAPSHOT)
-			return true;
-	}
-	return false;
-}
-
-/*
- * Replay says for which transactions it waits to itself only, and goes on when they have
- * ended, not when they have given their snapshots back.  Those with the oldest snapshot
- * are among them.
- */
-static bool
-had_oldest_snapshot(TransactionId xmin)
-{
-	VirtualTransactionId *older;
-
-	if (!TransactionIdIsNormal(xmin))
-		return false;
-	TransactionIdRetreat(xmin);
-	older = GetConflictingVirtualXIDs(xmin, InvalidOid);
-	return !VirtualTransactionIdIsValid(*older);
-}
 
 static void
 refuse_to_wait(const char *detail)
@@ -117,10 +55,10 @@ refuse_to_wait(const char *detail)
 static void
 check_replay_is_free(TransactionId xmin, int *seen)
 {
-	if (holds_wanted_lock())
+	if (qdb_holds_wanted_lock())
 		refuse_to_wait("Replay needs to lock a table that this transaction has read.");
-	*seen = replay_awaits_snapshots() ? *seen + 1 : 0;
-	if (*seen >= SEEN_WAITING && had_oldest_snapshot(xmin))
+	*seen = qdb_replay_awaits_snapshots() ? *seen + 1 : 0;
+	if (*seen >= SEEN_WAITING && qdb_had_oldest_snapshot(xmin))
 		refuse_to_wait("Replay needs to remove row versions that this transaction's snapshot might have needed.");
 }
 
@@ -141,6 +79,7 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId *xmin, int64 timeout_us)
 
 	for (;;)
 	{
+		int64		now_us;
 		bool		recovery = RecoveryInProgress();
 		XLogRecPtr	shown = recovery ? GetXLogReplayRecPtr(NULL) : GetXLogInsertRecPtr();
 
@@ -148,7 +87,7 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId *xmin, int64 timeout_us)
 			return true;
 		if (GetCurrentReplayRecPtr(NULL) != first_record)
 			*xmin = InvalidTransactionId;
-		if (qdb_now_us() >= deadline)
+		if ((now_us = qdb_now_us()) >= deadline)
 			return false;
 		CHECK_FOR_INTERRUPTS();
 		if (recovery && poll_ms == MAX_POLL_MS)
@@ -156,6 +95,7 @@ qdb_wait_for_replay(XLogRecPtr lsn, TransactionId *xmin, int64 timeout_us)
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
 						 poll_ms, qdb_wait_event(QDB_WAIT_REPLAY));
 		ResetLatch(MyLatch);
+		qdb_replay_wait_us += qdb_now_us() - now_us;
 		poll_ms = Min(poll_ms * 2, MAX_POLL_MS);
 	}
 }
@@ -179,7 +119,7 @@ qdb_wait_to_read(XLogRecPtr lsn, TransactionId xmin, int64 timeout_us)
 	{
 		int64		left_us = deadline - qdb_now_us();
 
-		if (qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), QDB_STALLED_US)))
+		if (qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), qdb_replay_patience_us(QDB_STALLED_US))))
 			return true;
 		qdb_leave_if_possible();
 	} while (qdb_now_us() < deadline);

@@ -32,6 +32,7 @@
 
 #include "session/hooks.h"
 #include "base/status.h"
+#include "base/wal/holdup.h"
 #include "server/handlers.h"
 #include "server/wait_event.h"
 
@@ -137,7 +138,8 @@ replay_answer(const Wait *wait, uint64 epoch, XLogRecPtr lsn, TransactionId xmin
 	for (;;)
 	{
 		int64		left_us = wait->deadline - qdb_now_us();
-		bool		replayed = qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), QDB_STALLED_US));
+		int64		patience_us = qdb_replay_patience_us(QDB_STALLED_US);
+		bool		replayed = qdb_wait_for_replay(lsn, &xmin, Min(Max(left_us, 0), patience_us));
 
 		if (epoch != followed_epoch() || !RecoveryInProgress())
 			return false;

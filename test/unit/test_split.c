@@ -9,6 +9,7 @@
 #include "core/router/lock_log.h"
 #include "core/router/replica_functions.h"
 #include "core/router/split.h"
+#include "core/router/standing.h"
 
 #include "fixture.h"
 
@@ -124,7 +125,7 @@ a_replica_must_vouch(void)
 	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_HOLDS,.holds.pins = QDB_PIN_SEED}) == QDB_RESPONSE_UNFIT);
 	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_WANT}) == QDB_RESPONSE_UNFIT);
 	CHECK(judge_note(&response, (QdbNote) {.kind = QDB_NOTE_LEAVE}) == QDB_RESPONSE_STALLED);
-	CHECK(qdb_judge_response(&response, 'D', QDB_SPLIT_BYTES, BYTES("")) == QDB_RESPONSE_UNFIT);
+	CHECK(qdb_judge_response(&response, 'D', QDB_HELD_BYTES, BYTES("")) == QDB_RESPONSE_UNFIT);
 	CHECK(judge_error(BYTES("VERROR\0C25006\0")) == QDB_RESPONSE_DECLINED);
 	CHECK(judge_error(BYTES("VERROR\0C57014\0")) == QDB_RESPONSE_ACCEPTED);
 	CHECK(judge_error(BYTES("VFATAL\0C40001\0")) == QDB_RESPONSE_UNFIT);
@@ -224,6 +225,86 @@ the_primary_precedes_a_distant_replica(void)
 	CHECK(qdb_choose_nearby_replica(targets, 2, false, 0) == 1);
 }
 
+static void
+a_replica_reports_its_wait(void)
+{
+	QdbResponse response = {0};
+
+	CHECK(qdb_judge_response(&response, 'S', 20, BYTES("TimeZone\0" "12")) == QDB_RESPONSE_PENDING && response.wait_us == 0);
+	CHECK(qdb_judge_response(&response, 'S', 20, BYTES(QDB_WAIT_PARAMETER)) == QDB_RESPONSE_PENDING && response.wait_us == 0);
+	(void) qdb_judge_response(&response, 'S', 30, BYTES(QDB_WAIT_PARAMETER "\0" "2500"));
+	CHECK(response.wait_us == 2500);
+	(void) qdb_judge_response(&response, 'S', 50, BYTES(QDB_WAIT_PARAMETER "\0" "999999999999999999999999"));
+	CHECK(response.wait_us >= INT32_MAX);
+}
+
+static void
+a_response_is_held_while_that_pays(void)
+{
+	QdbHoldFacts facts = {.length = QDB_SPLIT_BYTES,.budget = 64 * QDB_SPLIT_BYTES};
+
+	CHECK(qdb_keeps_response(&facts));
+	facts.length++;
+	CHECK(!qdb_keeps_response(&facts));
+	facts.is_complete = true;
+	CHECK(qdb_keeps_response(&facts));
+	facts.is_complete = false;
+	facts.elapsed_us = QDB_CHEAP_US + 1;
+	CHECK(qdb_keeps_response(&facts));
+	facts.used = 30 * QDB_SPLIT_BYTES;
+	CHECK(!qdb_keeps_response(&facts));
+	facts.used = facts.budget;
+	facts.length = QDB_SMALL_BYTES;
+	CHECK(qdb_keeps_response(&facts));
+}
+
+/* Returns how many of 1,000 reads, one every 50 ms, the replica gets.  Each waits for the rest of its period. */
+static int
+count_reads(QdbStanding *standing, int64_t *now_us, int64_t period_us, int64_t detour_us)
+{
+	int			n = 0;
+
+	for (int i = 0; i < 1000; i++, *now_us += 50000)
+	{
+		int64_t		wait_us = period_us - *now_us % period_us;
+
+		if (qdb_is_paused(standing, *now_us))
+			continue;
+		n++;
+		if (wait_us > QDB_PATIENCE_US)
+			qdb_note_stall(standing, *now_us);
+		else
+			qdb_note_wait(standing, wait_us, detour_us, *now_us);
+	}
+	return n;
+}
+
+static void
+a_slow_replica_is_passed_over(void)
+{
+	QdbStanding standing = {0};
+	int64_t		now_us = 1;
+
+	qdb_note_wait(&standing, 10 * QDB_PATIENCE_US, 0, now_us);
+	CHECK(!qdb_is_paused(&standing, now_us));
+	qdb_note_stall(&standing, now_us);
+	qdb_note_stall(&standing, now_us);
+	CHECK(qdb_is_paused(&standing, now_us) && !qdb_is_paused_for_long(&standing, now_us));
+	CHECK(!qdb_is_paused(&standing, now_us + QDB_FIRST_PAUSE_US));
+	CHECK(count_reads(&standing, &now_us, 600000, 0) < 30);
+	CHECK(qdb_is_paused_for_long(&standing, standing.paused_until_us - 1));
+	CHECK(count_reads(&standing, &now_us, 100000, 0) < 30);
+	CHECK(count_reads(&standing, &now_us, 1000, 0) >= 900 && standing.pause_us == 0);
+	CHECK(count_reads(&standing, &now_us, 100000, 100000) == 1000);
+}
+
+static void
+staleness_has_a_bound(void)
+{
+	CHECK(!qdb_is_too_stale(QDB_STALE_US, 100000) && qdb_is_too_stale(QDB_STALE_US + 1, 100000));
+	CHECK(!qdb_is_too_stale(2 * QDB_STALE_US, QDB_STALE_US) && qdb_is_too_stale(-1, QDB_STALE_US));
+}
+
 static const Test tests[] = {
 	TEST(only_reads_are_offered),
 	TEST(a_request_must_be_whole),
@@ -236,6 +317,10 @@ static const Test tests[] = {
 	TEST(exclusive_locks_are_found),
 	TEST(only_listed_functions_run),
 	TEST(the_primary_precedes_a_distant_replica),
+	TEST(a_replica_reports_its_wait),
+	TEST(a_response_is_held_while_that_pays),
+	TEST(a_slow_replica_is_passed_over),
+	TEST(staleness_has_a_bound),
 };
 
 int

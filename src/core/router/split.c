@@ -9,6 +9,8 @@
 
 #include <string.h>
 
+#include "core/router/standing.h"
+
 #define HEADER_BYTES	5
 
 /* Many short Bind messages can refer to one long text. */
@@ -155,23 +157,51 @@ ends_session(const char *sqlstate)
 		strcmp(sqlstate, "25P04") == 0;
 }
 
+static void
+take_wait(QdbResponse *response, QdbBytes parameter)
+{
+	const char *name = qdb_take_string(&parameter);
+	const char *digit = qdb_take_string(&parameter);
+
+	if (digit == NULL || strcmp(name, QDB_WAIT_PARAMETER) != 0)
+		return;
+	for (response->wait_us = 0; *digit >= '0' && *digit <= '9' && response->wait_us < INT32_MAX; digit++)
+		response->wait_us = 10 * response->wait_us + (*digit - '0');
+}
+
 /* Any error could be due to the replica, except for a cancellation, after which the request must not run again. */
 QdbResponseVerdict
 qdb_judge_response(QdbResponse *response, char type, uint32_t size, QdbBytes body)
 {
-	if (type == 0 || size > QDB_SPLIT_BYTES - response->length)
+	if (type == 0 || size > QDB_HELD_BYTES - response->length)
 		return QDB_RESPONSE_UNFIT;
 	response->length += size;
 	if (type == QDB_NOTE)
 		return judge_note(response, body);
 	if (type == QDB_MSG_READY_FOR_QUERY)
 		return response->vouched && !response->failed ? QDB_RESPONSE_ACCEPTED : QDB_RESPONSE_DECLINED;
+	if (type == QDB_MSG_PARAMETER_STATUS)
+		take_wait(response, body);
 	if (type != QDB_MSG_ERROR)
 		return QDB_RESPONSE_PENDING;
 	if (qdb_error_is_fatal(body))
 		return ends_session(qdb_error_field(body, 'C')) ? QDB_RESPONSE_FINAL : QDB_RESPONSE_UNFIT;
 	response->failed |= strcmp(qdb_error_field(body, 'C'), "57014") != 0;
 	return QDB_RESPONSE_PENDING;
+}
+
+/*
+ * A response cannot be given up once the client has a part of it, and relaying it takes a buffer of up to twice its
+ * length.  So half of the budget is left to the sessions themselves.
+ */
+bool
+qdb_keeps_response(const QdbHoldFacts *facts)
+{
+	if (facts->length <= QDB_SMALL_BYTES)
+		return true;
+	if (facts->used + 2 * (int64_t) facts->length > facts->budget / 2)
+		return false;
+	return facts->is_complete || facts->length <= QDB_SPLIT_BYTES || facts->elapsed_us > QDB_CHEAP_US;
 }
 
 bool

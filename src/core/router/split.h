@@ -15,6 +15,13 @@
 
 /* The router must be able to store a whole request and its whole response. */
 #define QDB_SPLIT_BYTES		(1024 * 1024)
+#define QDB_HELD_BYTES		(32 * 1024 * 1024)
+
+/* The router buffers this much of any response. */
+#define QDB_SMALL_BYTES		(128 * 1024)
+
+/* A response that has exceeded QDB_SPLIT_BYTES within this time is cheap to produce again. */
+#define QDB_CHEAP_US		INT64_C(100000)
 
 /* With this limit, the statements that one request prepares cannot overflow the router's store. */
 #define QDB_SPLIT_MESSAGES	256
@@ -94,10 +101,23 @@ typedef struct QdbResponse
 	uint32_t	length;			/* of the messages that have been judged */
 	bool		vouched;
 	bool		failed;
+	int64_t		wait_us;		/* for replay */
 } QdbResponse;
 
 /* "size" includes the header. */
 extern QdbResponseVerdict qdb_judge_response(QdbResponse *response, char type, uint32_t size, QdbBytes body);
+
+typedef struct QdbHoldFacts
+{
+	uint32_t	length;			/* of the response, so far */
+	bool		is_complete;
+	int64_t		elapsed_us;		/* since the replica got the request */
+	int64_t		used;			/* by all sessions of the router */
+	int64_t		budget;
+} QdbHoldFacts;
+
+/* If not, the primary gets the request, and its response is passed on as it arrives. */
+extern bool qdb_keeps_response(const QdbHoldFacts *facts);
 
 /* For an accepted response.  The state of the session is that of its backend on the primary. */
 extern bool qdb_is_relayed_from_replica(char type, QdbBytes body);

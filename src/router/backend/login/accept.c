@@ -40,6 +40,7 @@
 #include "utils/syscache.h"
 
 #include "base/status.h"
+#include "base/wal/holdup.h"
 #include "net/channel.h"
 
 #define OPENING_US		INT64CONST(200000)
@@ -335,7 +336,7 @@ qdb_admit_router(Port *port)
 	}
 	while (qdb_is_behind_session())
 	{
-		if (qdb_now_us() > deadline)
+		if (qdb_now_us() > deadline || (qdb_session_splits && qdb_replay_is_stale()))
 			ereport(FATAL, (errcode(ERRCODE_CANNOT_CONNECT_NOW),
 							errmsg("replica \"%s\" has not yet replayed all changes that the session may have read", qdb_node_name)));
 		pg_usleep(1000);

@@ -23,31 +23,41 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
+#include "postmaster/interrupt.h"
 #include "server/settings.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
+#include "tcop/pquery.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 #include "utils/typcache.h"
 
 #include "base/router_pool.h"
 #include "base/statement/functions.h"
 #include "base/statement/traits.h"
+#include "base/wal/holdup.h"
 #include "core/router/replica_functions.h"
+#include "core/router/split.h"
+#include "core/router/standing.h"
 
 #define MAX_RELATIONS	10000
 #define LINK_CHECK_MS	1000
+#define LOCK_WAIT_MS	1
+
+/* Shorter waits for replay are not reported. */
+#define NOTABLE_WAIT_US	INT64CONST(2000)
 
 bool		qdb_is_reader = false;
 
 static bool calls_user_code = false;	/* in this request */
+static bool has_checked_server = false; /* likewise */
+static bool has_run_command = false;	/* likewise */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
-static TimestampTz first_reload = 0;
+static volatile sig_atomic_t misses_reload = false;
 
 /* This error is routine, so it is logged like a message of level DEBUG1. */
 pg_noreturn static void
@@ -71,35 +81,47 @@ decline(const char *what, const char *name)
 	pg_unreachable();
 }
 
-pg_noreturn static void
-exit_silently(void)
+void
+qdb_exit_reader(void)
 {
 	qdb_discard_output();
 	proc_exit(0);
 }
 
-/* The router then avoids this server for a while. */
+/* If replay waits for this backend, the delay ends with it. */
 void
 qdb_give_up_reading(void)
 {
 	QdbNote		note = {.kind = QDB_NOTE_LEAVE};
 
-	qdb_put_note(NULL, &note);
-	(void) pq_flush();
-	exit_silently();
+	if (!RecoveryInProgress() || !qdb_holds_up_replay())
+	{
+		qdb_put_note(NULL, &note);
+		(void) pq_flush();
+	}
+	qdb_exit_reader();
 }
 
 /* A session can ask for a position that no server has, which is no reason for others to avoid this one. */
+static bool
+has_own_position(void)
+{
+	return qdb_read_consistency == QDB_READ_SESSION && qdb_min_lsn != NULL && qdb_min_lsn[0] != '\0' &&
+		strcmp(qdb_min_lsn, "none") != 0;
+}
+
+/* Nor is a short timeout of the session.  The caller then raises an error, which leaves the request to the primary. */
 static void
 leave_stalled_read(void)
 {
-	if (qdb_read_consistency == QDB_READ_SESSION && qdb_min_lsn != NULL && qdb_min_lsn[0] != '\0' &&
-		strcmp(qdb_min_lsn, "none") != 0)
-		exit_silently();
+	if (has_own_position())
+		qdb_exit_reader();
+	if (qdb_read_timeout_ms > 0 && qdb_read_timeout_ms * INT64CONST(1000) <= QDB_PATIENCE_US && !qdb_replay_is_stale())
+		return;
 	qdb_give_up_reading();
 }
 
-/* On the primary, the read gets its place in the lock's queue, and pg_locks shows what it waits for. */
+/* lock_timeout comes first, unless a function has changed it. */
 static void
 leave_lock_wait(void)
 {
@@ -111,7 +133,7 @@ static void
 on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId parent, void *arg)
 {
 	if (event == SUBXACT_EVENT_START_SUB)
-		exit_silently();
+		qdb_exit_reader();
 }
 
 static void
@@ -120,11 +142,22 @@ on_transaction(XactEvent event, void *arg)
 	named_access = QDB_ACCESS_DEFAULT;
 }
 
+/* A reload would replace the primary's defaults with those of this server, possibly in the middle of a request. */
+static void
+postpone_reload(SIGNAL_ARGS)
+{
+	misses_reload = true;
+}
+
 void
 qdb_become_reader(void)
 {
-	qdb_is_reader = true;
-	first_reload = PgReloadTime;
+	qdb_is_reader = qdb_is_impatient = true;
+	pqsignal(SIGHUP, postpone_reload);
+	if (ConfigReloadPending)
+		misses_reload = true;
+	ConfigReloadPending = false;
+	qdb_set_up_yielding();
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
@@ -134,7 +167,8 @@ qdb_become_reader(void)
 /*
  * Called in a transaction, after the session's settings have been applied.  The client would get the error of
  * statement_timeout, so a wait for replay must fail well before that.  A query must not outlive its link, which the
- * router closes when the session has ended on the primary.
+ * router closes when the session has ended on the primary.  Only the primary knows whether a lock is still held, and
+ * gives the read a place in its queue.
  */
 void
 qdb_choose_read_level(void)
@@ -145,11 +179,33 @@ qdb_choose_read_level(void)
 		SetConfigOption("quantadb.read_timeout", psprintf("%d", patience_ms), PGC_USERSET, PGC_S_SESSION);
 	if (client_connection_check_interval == 0 || client_connection_check_interval > LINK_CHECK_MS)
 		SetConfigOption("client_connection_check_interval", CppAsString2(LINK_CHECK_MS), PGC_USERSET, PGC_S_SESSION);
+	SetConfigOption("lock_timeout", CppAsString2(LOCK_WAIT_MS), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
 }
 
+/* Called before a request does any work that the primary would have to repeat.  A strict read is never stale. */
+static void
+check_server(void)
+{
+	if (has_checked_server)
+		return;
+	has_checked_server = true;
+	if (misses_reload)
+		qdb_exit_reader();
+	if (qdb_read_consistency == QDB_READ_SESSION && qdb_replay_is_stale())
+		qdb_give_up_reading();
+	qdb_yield_while_running();
+}
+
 /* ---- queries ---- */
+
+static bool
+expects_long_response(const PlannedStmt *plan)
+{
+	return plan->planTree->plan_rows * plan->planTree->plan_width > QDB_HELD_BYTES && ActivePortal != NULL &&
+		list_member_ptr(ActivePortal->stmts, plan);
+}
 
 /* A replica has only every 32nd value of a sequence.  PostgreSQL itself refuses unlogged and temporary tables. */
 static bool
@@ -185,8 +241,11 @@ qdb_check_reader_query(const PlannedStmt *plan)
 {
 	ListCell   *cell;
 
+	check_server();
 	if (!qdb_is_plain_read(plan) || plan->hasModifyingCTE || plan->rowMarks != NIL)
 		decline("a write or row lock in", debug_query_string);
+	if (expects_long_response(plan))
+		decline("the estimated size of the result of", debug_query_string);
 	if (qdb_ask_distributed(is_in_database))
 		decline("the extension", "citus");
 	if (max_prepared_xacts > 0 && has_two_phase_subscription())
@@ -273,6 +332,7 @@ is_allowed_function(Oid function)
 void
 qdb_check_reader_function(Oid function)
 {
+	check_server();
 	if (!is_allowed_function(function))
 		decline("the function", get_func_name(function));
 }
@@ -306,6 +366,7 @@ qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
 {
 	Node	   *node = pstmt->utilityStmt;
 
+	has_run_command = true;
 	if (!top_level || (qdb_statement_traits(node) & QDB_ON_REPLICA) == 0)
 		decline("the command", CreateCommandName(node));
 	return IsA(node, TransactionStmt) && ((TransactionStmt *) node)->options != NIL ? take_access_mode(pstmt) : pstmt;
@@ -337,9 +398,20 @@ describe_block(QdbReading *reading)
 	return relations.len <= MAX_RELATIONS * sizeof(Oid);
 }
 
+static void
+report_wait(void)
+{
+	char		body[sizeof(QDB_WAIT_PARAMETER) + 32];
+
+	if (qdb_replay_wait_us >= NOTABLE_WAIT_US && !has_own_position())
+		pq_putmessage(QDB_MSG_PARAMETER_STATUS, body,
+					  snprintf(body, sizeof(body), "%s%c" INT64_FORMAT, QDB_WAIT_PARAMETER, '\0', qdb_replay_wait_us) + 1);
+	qdb_replay_wait_us = 0;
+}
+
 /*
- * Called at the end of each request.  A reload replaces the session's defaults, such as TimeZone, with those of this
- * server.  The router cannot order a read on a timeline that it does not know yet.
+ * Called at the end of each request.  One that has only described a statement has passed no hook, but a block can end
+ * on any server.  The router cannot order a read on a timeline that it does not know yet.
  */
 void
 qdb_report_reading(char status, TimeLineID timeline)
@@ -347,13 +419,16 @@ qdb_report_reading(char status, TimeLineID timeline)
 	QdbNote		note = {.kind = QDB_NOTE_READING};
 	QdbReading *reading = &note.reading;
 
-	calls_user_code = false;
+	if (!has_run_command)
+		check_server();
+	calls_user_code = has_checked_server = has_run_command = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
-	if (PgReloadTime != first_reload)
-		exit_silently();
+	report_wait();
 	memset(reading, 0, sizeof(*reading));
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
+	if (status == 'T')
+		qdb_yield_while_idle(reading->position.lsn);
 	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
 	reading->start = GetCurrentTransactionStartTimestamp();
 	if (reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))

@@ -30,6 +30,9 @@ extern bool qdb_is_reader;
 
 extern void qdb_become_reader(void);
 extern void qdb_choose_read_level(void);
+
+/* Both leave the request to the primary.  After the second, the router also avoids this server for a while. */
+pg_noreturn extern void qdb_exit_reader(void);
 pg_noreturn extern void qdb_give_up_reading(void);
 
 /* These raise an error unless the primary would do the same.  The result is the command to execute. */
@@ -40,6 +43,15 @@ extern PlannedStmt *qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
 
 /* "timeline" is that of the router's last floor. */
 extern void qdb_report_reading(char status, TimeLineID timeline);
+
+/* ---- yield.c: in the backend on a replica ---- */
+
+extern void qdb_set_up_yielding(void);
+extern bool qdb_holds_up_replay(void);
+extern void qdb_yield_while_running(void);
+
+/* Called at the end of a request in a block, with the position of the record that replay has begun. */
+extern void qdb_yield_while_idle(XLogRecPtr record);
 
 /* ---- turn.c ---- */
 

@@ -24,9 +24,10 @@
 
 #include "base/epoch_record.h"
 #include "base/router_pool.h"
+#include "base/wal/holdup.h"
 #include "core/router/split.h"
 
-/* How long a replica waits for replay, and the primary for the locks of a block. */
+/* How long the primary waits for the locks of a block. */
 #define PATIENCE_US		INT64CONST(1000000)
 
 /* For this long after a TURN note, the primary assumes that the router has readers on replicas. */
@@ -80,8 +81,8 @@ abandon_block(void)
 static void
 await_floor(QdbCommitEnd floor)
 {
-	int64		deadline_us = qdb_now_us() + PATIENCE_US;
 	QdbCommitEnd replayed;
+	int64		began_us;
 
 	floor_timeline = floor.timeline;
 	for (;;)
@@ -90,9 +91,11 @@ await_floor(QdbCommitEnd floor)
 		misses_floor = !qdb_has_reached(replayed, floor);
 		if (!misses_floor || qdb_has_kept_cancel())
 			break;
-		if (qdb_now_us() > deadline_us)
+		if (qdb_replay_wait_us >= qdb_replay_patience_us(PATIENCE_US))
 			qdb_give_up_reading();
+		began_us = qdb_now_us();
 		nap();
+		qdb_replay_wait_us += qdb_now_us() - began_us;
 	}
 
 	/* In a block, PostgreSQL would do this only when it takes a new lock. */

@@ -68,7 +68,9 @@ qdb_fail_link(QdbSession *session, const char *why)
 		address_index[slot] = session->link.address_index + 1;
 	qdb_distrust_pass(&session->link);
 	session->search.tries += !session->link.probes && !outdated_pass;
-	if (session->read_only && !outdated_pass)
+	if (qdb_is_away(session) && !outdated_pass)
+		qdb_server_of(session->link.member)->standing.closed_until_us = qdb_router_now_us + QDB_SETTLE_US;
+	else if (session->read_only && !outdated_pass)
 		qdb_shun_server(session->link.member);
 	qdb_set_last_failure(session, why);
 	qdb_close_link(session);

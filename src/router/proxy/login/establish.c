@@ -234,7 +234,9 @@ handle_login_error(QdbSession *session, QdbBytes error)
 	const char *sqlstate = qdb_error_field(error, 'C');
 	bool		resumes = session->stage == QDB_CLIENT_SERVED;
 
-	if (strcmp(sqlstate, "57P03") == 0 || strcmp(sqlstate, "57P01") == 0 || strcmp(sqlstate, "40001") == 0 ||
+	if (qdb_is_away(session))
+		qdb_take_replica_refusal(session, error);
+	else if (strcmp(sqlstate, "57P03") == 0 || strcmp(sqlstate, "57P01") == 0 || strcmp(sqlstate, "40001") == 0 ||
 		(resumes && strcmp(sqlstate, "53300") == 0))
 		qdb_fail_link(session, qdb_error_field(error, 'M'));
 	else if (resumes)

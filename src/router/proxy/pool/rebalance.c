@@ -47,9 +47,20 @@ gives_up_on_replicas(const QdbSession *session)
 	return session->search.leaves >= QDB_MAX_LEAVES && !state->seat_released && qdb_current_grant(state) != NULL;
 }
 
+/*
+ * For a session with the route auto.  One with the route replica can leave a server for reasons of its own, so that
+ * does not count here.
+ */
 static int
-choose_nearby(const QdbReadTarget *targets)
+choose_nearby(QdbReadTarget *targets)
 {
+	for (uint32 i = 0; i < qdb_router_state.state.nmembers; i++)
+	{
+		const QdbStanding *standing = &qdb_server_of(qdb_router_state.state.members[i].id)->standing;
+
+		targets[i].shunned = qdb_is_paused(standing, qdb_router_now_us) || qdb_router_now_us < standing->closed_until_us;
+		targets[i].settled &= standing->pause_us == 0 || qdb_router_now_us - standing->paused_until_us >= QDB_SETTLE_US;
+	}
 	return qdb_choose_nearby_replica(targets, qdb_router_state.state.nmembers,
 									 qdb_region != NULL && qdb_region[0] != '\0', next_slot);
 }
@@ -75,14 +86,18 @@ qdb_has_better_replica(int slot)
 {
 	static int64 next_us = 0;
 	QdbReadTarget targets[QDB_MAX_MEMBERS];
+	const QdbServer *server;
 	int			to;
 
-	if (!qdb_router_rebalance || qdb_router_now_us < next_us)
+	if (qdb_router_now_us < next_us)
 		return false;
 	next_us = qdb_router_now_us + INTERVAL_US;
 	describe_members(targets);
 	to = choose_nearby(targets);
-	return to >= 0 && targets[to].settled && qdb_should_rebalance(&targets[slot], &targets[to]);
+	server = qdb_server_of(qdb_router_state.state.members[slot].id);
+	if (qdb_is_paused_for_long(&server->standing, qdb_router_now_us))
+		return to >= 0;
+	return qdb_router_rebalance && to >= 0 && targets[to].settled && qdb_should_rebalance(&targets[slot], &targets[to]);
 }
 
 /* If the primary fails too, the replicas get another chance. */

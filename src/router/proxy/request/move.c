@@ -340,11 +340,16 @@ qdb_give_up_queue(QdbSession *session)
 		qdb_refuse_session(session, full.sqlstate, full.message, NULL, full.hint);
 }
 
-/* A request in doubt cannot be canceled, because it may have committed. */
+/* A request in doubt cannot be canceled, because it may have committed.  One for a replica goes to the primary. */
 void
 qdb_cancel_held_request(QdbSession *session)
 {
-	if (!may_have_committed(session))
+	if (qdb_is_away(session))
+	{
+		qdb_close_link(session);
+		qdb_steps->advance(session);
+	}
+	else if (!may_have_committed(session))
 		fail_request(session, &failures[QDB_ACTION_CANCELLED], NULL);
 }
 

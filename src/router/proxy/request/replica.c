@@ -13,6 +13,16 @@
 /* A session whose backends on replicas keep exiting must not start one for each request. */
 #define RESTART_US		INT64CONST(1000000)
 
+/* The first cluster version at which all backends know QDB_SUPPLY_CANCEL. */
+#define KEPT_CANCEL_LEVEL	7
+
+static QdbStanding *
+standing_of(const QdbLink *link)
+{
+	return &qdb_server_of(link->member)->standing;
+}
+
+/* A canceled request fails on the primary if possible, because the router could only fail its BEGIN too. */
 static void
 continue_on_primary(QdbSession *session)
 {
@@ -20,13 +30,31 @@ continue_on_primary(QdbSession *session)
 
 	qdb_use_primary(session);
 	if (has_request && session->request.cancelled)
-		qdb_cancel_held_request(session);
-	else if (session->link.stage != QDB_LINK_UP)
+	{
+		if (session->link.stage != QDB_LINK_UP || qdb_router_state.state.level < KEPT_CANCEL_LEVEL)
+		{
+			qdb_cancel_held_request(session);
+			return;
+		}
+		qdb_supply_cancel(&session->link);
+	}
+	if (session->link.stage != QDB_LINK_UP)
 		return;
-	else if (has_request)
+	if (has_request)
 		qdb_send_client_request(session);
 	else if (session->state.status == 'I')
 		qdb_ask_backend(session);	/* the answer has idle_session_timeout, which the replica was to enforce */
+}
+
+/* A request that only ends a block waits for nothing. */
+static void
+note_wait(const QdbSession *session)
+{
+	const QdbSplit *split = session->split;
+	int64		detour_us = split->spare.stage == QDB_LINK_UP ? qdb_server_of(split->spare.member)->round_trip_us : 0;
+
+	if (split->looks)
+		qdb_note_wait(standing_of(&session->link), split->response.wait_us, detour_us, qdb_router_now_us);
 }
 
 /* Sets *last to the message that has decided. */
@@ -45,6 +73,11 @@ judge(QdbSession *session, QdbMessage *last)
 			break;
 		verdict = qdb_judge_response(response, last->type, last->size, last->body);
 	}
+	if (verdict == QDB_RESPONSE_ACCEPTED || verdict == QDB_RESPONSE_DECLINED)
+		note_wait(session);
+	if ((verdict == QDB_RESPONSE_PENDING || verdict == QDB_RESPONSE_ACCEPTED) &&
+		!qdb_response_fits(session, verdict == QDB_RESPONSE_ACCEPTED))
+		return QDB_RESPONSE_UNFIT;
 	return verdict == QDB_RESPONSE_PENDING && server->read_closed ? QDB_RESPONSE_UNFIT : verdict;
 }
 
@@ -90,7 +123,7 @@ relay_replica(QdbSession *session)
 				qdb_close_link(session);
 				break;
 			case QDB_RESPONSE_STALLED:
-				qdb_shun_server(session->link.member);
+				qdb_note_stall(standing_of(&session->link), qdb_router_now_us);
 				qdb_close_link(session);
 				break;
 			case QDB_RESPONSE_FINAL:
@@ -99,6 +132,36 @@ relay_replica(QdbSession *session)
 				break;
 		}
 	}
+}
+
+/* Only a refusal that any session would get keeps the others from that replica.  A role can use up its own limit. */
+void
+qdb_take_replica_refusal(QdbSession *session, QdbBytes error)
+{
+	const char *sqlstate = qdb_error_field(error, 'C');
+	const char *routine = qdb_error_field(error, 'R');
+
+	if (strcmp(sqlstate, "57P03") == 0)
+	{
+		qdb_note_stall(standing_of(&session->link), qdb_router_now_us);
+		qdb_close_link(session);
+	}
+	else if (strcmp(sqlstate, "53300") == 0 && strcmp(routine, "InitializeSessionUserId") != 0 &&
+			 strcmp(routine, "CheckMyDatabase") != 0)
+		qdb_fail_link(session, qdb_error_field(error, 'M'));
+	else
+		qdb_refuse_move(session, error);
+}
+
+static void
+leave_for_memory(QdbSession *session)
+{
+	session->split->must_leave = false;
+	session->split->avoids_until_us = qdb_router_now_us + QDB_SETTLE_US;
+	if (qdb_is_away(session))
+		qdb_close_link(session);
+	else
+		qdb_close_replica(session);
 }
 
 /* An idle session would otherwise keep its backend on a drained node until its next read. */
@@ -126,6 +189,8 @@ qdb_drive_split(QdbSession *session)
 	QdbSplit   *split = session->split;
 	QdbLink    *link = &session->link;
 
+	if (split->must_leave)
+		leave_for_memory(session);
 	relay_replica(session);
 	qdb_watch_spare(session);
 	leave_drained_replica(session);

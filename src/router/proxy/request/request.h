@@ -37,6 +37,9 @@ extern void qdb_refuse_move(QdbSession *session, QdbBytes error);
 
 extern void qdb_drive_split(QdbSession *session);
 
+/* Takes the error with which a replica has answered HELLO. */
+extern void qdb_take_replica_refusal(QdbSession *session, QdbBytes error);
+
 /* ---- distributed.c ---- */
 extern bool qdb_may_have_committed_remotely(const QdbSession *session);
 

@@ -117,6 +117,21 @@ qdb_transcript_fits(QdbSession *session)
 		!qdb_crowds_others(session->role->transcript_bytes, transcript_bytes, TRANSCRIPTS_BYTES);
 }
 
+/* For the response of a replica to a session with the route auto. */
+bool
+qdb_response_fits(const QdbSession *session, bool is_complete)
+{
+	const QdbHoldFacts facts = {
+		.length = session->split->response.length,
+		.is_complete = is_complete,
+		.elapsed_us = qdb_router_now_us - session->relay.started_us,
+		.used = session_bytes,
+		.budget = budget.sessions
+	};
+
+	return qdb_keeps_response(&facts);
+}
+
 void
 qdb_uncharge_session(QdbSession *session)
 {
@@ -139,6 +154,25 @@ end_for_memory(QdbSession *session)
 		qdb_refuse_session(session, "53200", "terminating connection because the router is out of memory",
 						   "This was the largest session of the role that used the most memory.", QDB_MEMORY_HINT);
 	qdb_steps->advance(session);
+}
+
+/* A session with the route auto can do without its link to a replica.  "held" selects those with a part of a response. */
+static void
+give_up_replicas(bool held)
+{
+	dlist_iter	iter;
+
+	dlist_foreach(iter, &qdb_sessions)
+	{
+		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
+
+		if (session_bytes <= budget.sessions - budget.sessions / 16)
+			return;
+		if (session->filing.replica == NULL || (held && session->split->response.length == 0))
+			continue;
+		session->split->must_leave = true;
+		qdb_steps->advance(session);
+	}
 }
 
 static void
@@ -186,6 +220,11 @@ qdb_enforce_budget(void)
 		next_plan_us = qdb_router_now_us + PLAN_US;
 		budget = qdb_current_budget();
 		pg_atomic_write_u64(qdb_router_count(QDB_ROUTER_MEMORY_LIMIT), budget.sessions);
+	}
+	if (session_bytes > budget.sessions)
+	{
+		give_up_replicas(true);
+		give_up_replicas(false);
 	}
 	if (session_bytes > budget.sessions)
 		shrink_share(false);

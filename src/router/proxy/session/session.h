@@ -23,6 +23,7 @@
 #include "core/router/feed.h"
 #include "core/router/pool.h"
 #include "core/router/split.h"
+#include "core/router/standing.h"
 #include "router/proxy/session/socket.h"
 
 typedef enum QdbClientStage
@@ -210,7 +211,8 @@ typedef struct QdbServer
 	dlist_head	idle;
 	dlist_head	idle_readers;
 	int64		replica_since_us;	/* 0 if it is not a replica */
-	int64		shunned_until_us;
+	int64		shunned_until_us;	/* by sessions with the route replica */
+	QdbStanding standing;		/* among those with the route auto */
 	pairingheap line;			/* sessions that wait for their turn to
 								 * connect */
 	uint32		nlined;
@@ -374,6 +376,7 @@ typedef struct QdbSplit
 	int64		avoids_until_us;	/* no such link is begun before */
 	QdbCommitEnd floor;			/* as the replica knows it */
 	QdbCommitEnd shown;			/* what replicas have shown, as the primary knows it */
+	bool		must_leave;		/* the router needs the memory of that link */
 	bool		has_new_settings;	/* which the replica lacks */
 	QdbResponse response;		/* of the replica, so far */
 	QdbBuffer	reading;		/* the last READING note */
@@ -527,6 +530,7 @@ extern void qdb_charge_session(QdbSession *session);
 extern void qdb_uncharge_session(QdbSession *session);
 extern bool qdb_role_crowds_others(const QdbAccount *role);
 extern bool qdb_transcript_fits(QdbSession *session);
+extern bool qdb_response_fits(const QdbSession *session, bool is_complete);
 extern void qdb_enforce_budget(void);
 extern int64 qdb_session_memory(void);
 

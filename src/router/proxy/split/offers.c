@@ -89,9 +89,9 @@ qdb_count_split_request(QdbSession *session, char status)
 	if (qdb_is_away(session) && split->executes)
 		qdb_learn(&lessons, split->key, false);
 
-	/* The primary may have given up its wait. */
+	/* Either server may have given up its wait. */
 	if (session->request.cancelled || session->request.failed)
-		split->shown = (QdbCommitEnd) {0};
+		split->shown = split->floor = (QdbCommitEnd) {0};
 	if (status != 'I')
 		return;
 	if (session->state.status != 'I' && session->stage == QDB_CLIENT_SERVED)
