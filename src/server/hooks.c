@@ -66,6 +66,7 @@ DEFINE_WRAP(qdb_wrap_executor_start, ExecutorStart_hook_type, &ExecutorStart_hoo
 DEFINE_WRAP(qdb_wrap_executor_run, ExecutorRun_hook_type, &ExecutorRun_hook, standard_ExecutorRun);
 DEFINE_WRAP(qdb_wrap_utility, ProcessUtility_hook_type, &ProcessUtility_hook, standard_ProcessUtility);
 DEFINE_WRAP(qdb_wrap_planner, planner_hook_type, &planner_hook, standard_planner);
+DEFINE_WRAP(qdb_wrap_analysis, post_parse_analyze_hook_type, &post_parse_analyze_hook, NULL);
 DEFINE_WRAP(qdb_wrap_object_access, object_access_hook_type, &object_access_hook, NULL);
 DEFINE_WRAP(qdb_wrap_function_lookup, needs_fmgr_hook_type, &needs_fmgr_hook, NULL);
 DEFINE_WRAP(qdb_wrap_function_call, fmgr_hook_type, &fmgr_hook, NULL);

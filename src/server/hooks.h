@@ -21,6 +21,7 @@
 #include "libpq/auth.h"
 #include "libpq/libpq.h"
 #include "optimizer/planner.h"
+#include "parser/analyze.h"
 #include "replication/walreceiver.h"
 #include "tcop/utility.h"
 
@@ -118,6 +119,7 @@ extern void qdb_wrap_utility(QdbLayer layer, ProcessUtility_hook_type own, Proce
 extern void qdb_wrap_planner(QdbLayer layer, planner_hook_type own, planner_hook_type *next);
 
 /* These can set *next to NULL. */
+extern void qdb_wrap_analysis(QdbLayer layer, post_parse_analyze_hook_type own, post_parse_analyze_hook_type *next);
 extern void qdb_wrap_object_access(QdbLayer layer, object_access_hook_type own, object_access_hook_type *next);
 extern void qdb_wrap_function_lookup(QdbLayer layer, needs_fmgr_hook_type own, needs_fmgr_hook_type *next);
 extern void qdb_wrap_function_call(QdbLayer layer, fmgr_hook_type own, fmgr_hook_type *next);

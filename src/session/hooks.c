@@ -35,6 +35,7 @@
 
 static const QdbSessionCallbacks *callbacks = NULL; /* unless a feature has them */
 
+static post_parse_analyze_hook_type prev_analyze = NULL;
 static ExecutorStart_hook_type prev_executor_start = NULL;
 static ExecutorRun_hook_type prev_executor_run = NULL;
 
@@ -297,6 +298,19 @@ start_with_other_indexes(QdbGate gate, QueryDesc *query, int eflags)
 	start_query(query, eflags, true);
 }
 
+/* A prepared query can be described without being executed.  The fence has its own errors for writes. */
+static void
+post_analyze(QDB_POST_ANALYZE_PARAMS)
+{
+	const Oid  *types;
+
+	if (prev_analyze != NULL)
+		prev_analyze(pstate, query, jstate);
+	if (qdb_read_consistency == QDB_READ_STRICT && query->commandType == CMD_SELECT && !query->hasModifyingCTE &&
+		query->rowMarks == NIL && qdb_resolved_parameters(pstate, &types) >= 0 && qdb_check_gate() != QDB_GATE_CLOSED)
+		qdb_check_strict_catalog();
+}
+
 static void
 executor_start(QueryDesc *query, int eflags)
 {
@@ -467,6 +481,7 @@ void
 qdb_install_hooks(void)
 {
 	qdb_ask_features(callbacks, session_callbacks);
+	qdb_wrap_analysis(QDB_LAYER_SESSION, post_analyze, &prev_analyze);
 	qdb_wrap_executor_start(QDB_LAYER_SESSION, executor_start, &prev_executor_start);
 	qdb_wrap_executor_run(QDB_LAYER_SESSION, executor_run, &prev_executor_run);
 	qdb_check_catalog_read = qdb_check_strict_catalog;

@@ -444,8 +444,7 @@ authenticated(Port *port, int status)
 	qdb_watch_effects(qdb_await_router);
 	qdb_tell_distributed(after_login);
 	qdb_watch_seed();
-	next_analyze = post_parse_analyze_hook;
-	post_parse_analyze_hook = post_analyze;
+	qdb_wrap_analysis(QDB_LAYER_ROUTED_SESSION, post_analyze, &next_analyze);
 	if (qdb_route_hello->epoch == 0)
 		qdb_read_elsewhere = qdb_leave_stalled_replica;
 	if (qdb_route_hello->resumes)
