@@ -7,7 +7,8 @@
  */
 #include "core/router/standing.h"
 
-/* One read that has used up its patience must not exceed QDB_SLOW_US by itself. */
+/* One read counts for no more than this, so that it does not exceed QDB_SLOW_US by itself. */
+#define COUNTED_US		INT64_C(200000)
 #define AVERAGED_READS	8
 
 /* A replica that replays in bursts is fast for a moment after each one. */
@@ -47,7 +48,7 @@ qdb_note_wait(QdbStanding *standing, int64_t wait_us, int64_t detour_us, int64_t
 
 	if (qdb_is_paused(standing, now_us))
 		return;
-	standing->wait_us += ((excess_us < QDB_PATIENCE_US ? excess_us : QDB_PATIENCE_US) - standing->wait_us) / AVERAGED_READS;
+	standing->wait_us += ((excess_us < COUNTED_US ? excess_us : COUNTED_US) - standing->wait_us) / AVERAGED_READS;
 	if (standing->wait_us > QDB_SLOW_US)
 		qdb_note_stall(standing, now_us);
 	else if (standing->nfast < RECOVERY_READS)

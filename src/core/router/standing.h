@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 /* One read waits for replay at most this long, and the average one that long. */
-#define QDB_PATIENCE_US		INT64_C(200000)
+#define QDB_PATIENCE_US		INT64_C(400000)
 #define QDB_SLOW_US			INT64_C(30000)
 
 #define QDB_FIRST_PAUSE_US	INT64_C(100000)

@@ -34,6 +34,7 @@
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
+#include "utils/timeout.h"
 #include "utils/typcache.h"
 
 #include "base/router_pool.h"
@@ -56,6 +57,7 @@ bool		qdb_is_reader = false;
 static bool calls_user_code = false;	/* in this request */
 static bool has_checked_server = false; /* likewise */
 static bool has_run_command = false;	/* likewise */
+static int64 credited_wait_us = 0;	/* likewise */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
 static volatile sig_atomic_t misses_reload = false;
 
@@ -157,7 +159,7 @@ qdb_become_reader(void)
 	if (ConfigReloadPending)
 		misses_reload = true;
 	ConfigReloadPending = false;
-	qdb_set_up_yielding();
+	qdb_set_up_yielding(qdb_exit_reader);
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
@@ -281,10 +283,23 @@ prepare_all_domains(void)
 	table_close(catalog, AccessShareLock);
 }
 
+/* The primary would not have waited for replay, so that time does not count toward statement_timeout. */
+static void
+extend_timeout(void)
+{
+	int64		wait_us = qdb_replay_wait_us - credited_wait_us;
+
+	if (wait_us < NOTABLE_WAIT_US || !get_timeout_active(STATEMENT_TIMEOUT))
+		return;
+	enable_timeout_at(STATEMENT_TIMEOUT, get_timeout_finish_time(STATEMENT_TIMEOUT) + wait_us);
+	credited_wait_us = qdb_replay_wait_us;
+}
+
 /* Called after the executor has started.  Parallel workers lack our hooks, and would not check what a function does. */
 void
 qdb_check_reader_workers(const PlannedStmt *plan)
 {
+	extend_timeout();
 	if (!plan->parallelModeNeeded)
 		return;
 	prepare_all_domains();
@@ -406,7 +421,7 @@ report_wait(void)
 	if (qdb_replay_wait_us >= NOTABLE_WAIT_US && !has_own_position())
 		pq_putmessage(QDB_MSG_PARAMETER_STATUS, body,
 					  snprintf(body, sizeof(body), "%s%c" INT64_FORMAT, QDB_WAIT_PARAMETER, '\0', qdb_replay_wait_us) + 1);
-	qdb_replay_wait_us = 0;
+	qdb_replay_wait_us = credited_wait_us = 0;
 }
 
 /*

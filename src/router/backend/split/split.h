@@ -46,7 +46,7 @@ extern void qdb_report_reading(char status, TimeLineID timeline);
 
 /* ---- yield.c: in the backend on a replica ---- */
 
-extern void qdb_set_up_yielding(void);
+extern void qdb_set_up_yielding(void (*exit_reader) (void));
 extern bool qdb_holds_up_replay(void);
 extern void qdb_yield_while_running(void);
 

@@ -25,6 +25,7 @@
 /* A short query ends by itself within this time, and one backend's exit can make another's snapshot the oldest. */
 #define RECHECK_MS	20
 
+static void (*leave) (void);
 static TimeoutId timeout;
 static volatile sig_atomic_t is_due = false;
 static bool was_in_the_way = false;
@@ -60,7 +61,7 @@ check_replay(void)
 	if (is_in_the_way && was_in_the_way)
 	{
 		ereport(DEBUG1, (errmsg("leaving a transaction to the primary because replay is waiting for it")));
-		qdb_exit_reader();
+		leave();
 	}
 	was_in_the_way = is_in_the_way;
 	if (IsTransactionOrTransactionBlock())
@@ -75,8 +76,9 @@ on_timeout(void)
 }
 
 void
-qdb_set_up_yielding(void)
+qdb_set_up_yielding(void (*exit_reader) (void))
 {
+	leave = exit_reader;
 	if (!qdb_handle_interrupts(check_replay))
 		elog(ERROR, "this version of PostgreSQL does not allow a handler for interrupts");
 	timeout = RegisterTimeout(USER_TIMEOUT, on_timeout);

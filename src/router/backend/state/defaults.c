@@ -118,11 +118,9 @@ qdb_unpack_primary_default(char *line, const char **name, const char **value)
 
 /* A placeholder has no value if only the configuration of this server had defined it. */
 bool
-qdb_is_primary_setting(const char *name)
+qdb_is_primary_setting(struct config_generic *setting)
 {
-	struct config_generic *setting = qdb_look_up_setting(name);
-
-	if (setting == NULL || !follows_session(setting))
+	if (!follows_session(setting))
 		return false;
 	if (setting->source >= PGC_S_GLOBAL && setting->source != PGC_S_OVERRIDE)
 		return true;

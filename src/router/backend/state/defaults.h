@@ -23,6 +23,6 @@ extern bool qdb_unpack_primary_default(char *line, const char **name, const char
 extern bool qdb_has_primary_defaults;
 
 /* On a replica.  Is it certain that the setting exists on the primary, and has the same value there? */
-extern bool qdb_is_primary_setting(const char *name);
+extern bool qdb_is_primary_setting(struct config_generic *setting);
 
 #endif							/* QDB_ROUTER_BACKEND_STATE_DEFAULTS_H */
