@@ -6,6 +6,7 @@ use warnings;
 use QuantaAsyncSession;
 use QuantaCluster;
 use QuantaRandom;
+use QuantaReads qw(draw_way);
 use QuantaSession qw(message query parse execute sync);
 use Test::More;
 
@@ -22,6 +23,7 @@ sub session
 
 $c->sql(3, $_) for 'ALTER SYSTEM SET quantadb.priority = 0', 'SELECT pg_reload_conf()';
 my ($writer, $replica) = map { session($_) } 1, 2;
+$writer->sql($QuantaReads::routines);
 $writer->sql(<<'SQL');
 CREATE ROLE app LOGIN;
 ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO app;
@@ -37,9 +39,6 @@ CREATE FUNCTION f() RETURNS int LANGUAGE sql STABLE AS 'SELECT 0';
 CREATE FUNCTION g() RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 0; END';
 CREATE SCHEMA app CREATE VIEW w AS SELECT 1 AS x;
 CREATE SCHEMA other CREATE VIEW w AS SELECT 2 AS x;
-CREATE FUNCTION evaluate(q text, OUT r text) LANGUAGE plpgsql AS 'BEGIN EXECUTE q INTO r; END';
-CREATE PROCEDURE run(q text, OUT r text) LANGUAGE plpgsql
-	AS 'DECLARE s text; BEGIN EXECUTE q INTO s; COMMIT; EXECUTE q INTO r; ROLLBACK; r := r || s; END';
 SQL
 
 # A change, and the queries that would notice it.  Some changes do not fit the current schema, and fail.
@@ -67,27 +66,6 @@ sub draw_change
 		[ "ALTER TYPE color ADD VALUE '$label'", "SELECT '$label'::color", 'SELECT enum_range(NULL::color)' ],
 		[ 'ALTER SCHEMA app RENAME TO s; ALTER SCHEMA other RENAME TO app; ALTER SCHEMA s RENAME TO other',
 			'SELECT x FROM w', 'SELECT x FROM other.w' ]) };
-}
-
-# The requests before the changes, and the read.  The former hold no lock at their end.
-sub draw_way
-{
-	my ($q, $isolation) = @_;
-	my $begin = "BEGIN ISOLATION LEVEL $isolation";
-	my ($prepare, $bind) = (parse('p', $q) . execute('p') . sync, execute('p') . sync);
-	return @{ $random->pick(
-		[ 'Query', [ query($q) ], query($q) ],
-		[ 'Parse and Bind', [], $prepare ],
-		[ 'cached plan', [$prepare], $bind ],
-		[ 'cached plan after BEGIN', [ $prepare, query($begin) ], $bind ],
-		[ 'BEGIN with the query', [], parse('', $begin) . execute('') . $prepare ],
-		[ 'savepoint', [ query("$begin; SAVEPOINT s") ], query("$q; $q") ],
-		[ 'EXECUTE', [ query("PREPARE p AS $q; EXECUTE p") ], query('EXECUTE p') ],
-		[ 'cursor', [ query($begin) ], query("DECLARE c CURSOR FOR $q; FETCH c") ],
-		[ 'COPY', [], query("COPY (SELECT FROM generate_series(1, get_byte(sha256(($q)::text::bytea), 0) % 32)) TO STDOUT") ],
-		[ 'function', [], query("SELECT evaluate(\$\$$q\$\$)") ],
-		[ 'DO', [], query("DO \$\$ BEGIN RAISE NOTICE '%', ($q); COMMIT; RAISE NOTICE '%', ($q); END \$\$") ],
-		[ 'CALL', [], query("CALL run(\$\$$q\$\$, NULL)") ]) };
 }
 
 # Each reader has an oracle on the primary, which gets the same requests.
@@ -135,7 +113,7 @@ sub prepare_readers
 	for my $reader (@readers)
 	{
 		my $q = $random->pick(@queries);
-		my ($way, $before, $read) = draw_way($q, $reader->{isolation});
+		my ($way, $before, $read) = draw_way($random, $q, $reader->{isolation});
 		@$reader{qw(what read answer)} = ("$reader->{level}, $reader->{isolation}, $way: $q", $read, undef);
 		for my $request (query('DEALLOCATE ALL'), @$before)
 		{

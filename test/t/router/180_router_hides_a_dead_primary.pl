@@ -71,6 +71,8 @@ my @committed = (
 my %session = map { $_->[0] => QuantaSession->new($c, 3) } @idle, @running, @committed;
 $session{ $_->[0] }->sql($_->[1]) for @idle, @running, @committed;
 is($session{ $_->[0] }->ask('SELECT'), 'T D: C:SELECT 1 Z:I', "no warning after $_->[0]") for grep { defined $_->[3] } @idle;
+my $begun = QuantaSession->new($c, 3);
+is($begun->put(parse('', 'BEGIN'), execute(''), message('H', ''))->answer('C'), '1 2 C:BEGIN', 'a BEGIN has its tag');
 my $parsed = QuantaSession->new($c, 2);
 like($parsed->put(parse('', '') x 130_000, sync)->answer, qr/1 Z:I$/, 'a long batch pins no session');
 is($parsed->put(parse('a', 'SELECT 1'), parse('b', 'SELECT 2'), message('C', "Sa\0"), parse('', 'SELECT 3'), sync)->answer,
@@ -104,12 +106,13 @@ for my $case (@idle, @running, @committed)
 	like($s->answer, ref $answer ? $answer : qr/^\Q$answer\E$/, "$name: $answer") if defined $answer;
 	is($s->put($_->[0])->answer, $_->[1], "$name, then: $_->[1]") for @then;
 }
+is($begun->put(sync)->answer . ' ' . $begun->ask('COMMIT'), 'Z:T C:COMMIT Z:I', 'the block of that BEGIN is intact');
 like($session{'LISTEN a'}{error}, qr/because it has an active LISTEN/, 'a session that ends is told why');
 is($parsed->put(execute(''), execute('b'), execute('a'), sync)->answer, '2 D:3 C:SELECT 1 2 D:2 C:SELECT 1 E:26000 Z:I',
 	'prepared statements are as they were');
 is($copying->put(message('d', "-7\n"), message('c', ''), sync)->answer, 'E:40001 Z:I', 'the COPY is rolled back');
 is($copying->sql(q{SELECT string_agg(x::text, ' ' ORDER BY x) FROM t}), "@{[ 1 .. 15 ]}", 'each row is there once, or not at all');
-is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '2|12', 'the router has counted');
+is($c->sql(3, 'SELECT resent, recovered FROM quantadb_router'), '3|12', 'the router has counted');
 like(($c->http(3, '/metrics'))[1], qr/^quantadb_router_recovered_total 12$/m, 'also for Prometheus');
 my $wal = join('', map { QuantaCluster::slurp($_) } glob($c->node(3)->{data} . '/pg_wal/0*'));
 ok($wal =~ /qdb r1/ && $wal !~ /topsecret/, 'receipts show no results');

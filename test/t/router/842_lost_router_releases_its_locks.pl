@@ -21,12 +21,14 @@ my $waits = 'SELECT count(*) FROM pg_stat_activity WHERE wait_event =';
 my $slow = through(3)->put(query(q{SELECT repeat('x', 100000) FROM generate_series(1, 300)}));
 $c->sql_becomes(1, "$waits 'ClientWrite'", 1, 'a client of another router does not read its response');
 
-my ($idle, $busy, $blocker) = map { through($_) } 2, 2, 1;
+my ($idle, $busy, $wordy, $blocker) = map { through($_) } 2, 2, 2, 1;
 $idle->sql('BEGIN; INSERT INTO t VALUES (1)');
 $blocker->sql('SELECT pg_advisory_lock(1)');
 $busy->sql(q{BEGIN; INSERT INTO t VALUES (2) RETURNING repeat('x', 100000)});
-$busy->put(query('SELECT pg_advisory_xact_lock(1)'));
-$c->sql_becomes(1, "$waits 'advisory'", 1, 'a statement is running');
+$busy->put(query('SELECT pg_advisory_xact_lock_shared(1)'));
+$wordy->sql('BEGIN; INSERT INTO t VALUES (3)');
+$wordy->put(query(q{SELECT repeat('x', 100000) FROM pg_advisory_xact_lock_shared(1)}));
+$c->sql_becomes(1, "$waits 'advisory'", 2, 'statements are running');
 
 # TCP sends no keepalive while data is unacknowledged.
 my @links = ($net->enter(1), 'ss', '-Htn', 'state', 'established', 'dst', $net->host(2), 'sport', $c->node(1)->{sql});
@@ -36,5 +38,6 @@ $blocker->sql('SELECT pg_advisory_unlock(1)');
 my $insert = sub { ($c->sql_try(1, "SET lock_timeout = '60s'; INSERT INTO t VALUES ($_[0])"))[2] };
 is($insert->(1), '', 'another session can insert the row of an idle transaction');
 is($insert->(2), '', 'and that of one whose response was never acknowledged');
+is($insert->(3), '', 'even if that response was long');
 is(substr($slow->answer, -16), 'C:SELECT 300 Z:I', 'the slow client has kept its session meanwhile');
 done_testing();

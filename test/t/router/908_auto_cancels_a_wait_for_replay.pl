@@ -16,7 +16,8 @@ sub stoppable_clock
 
 my $c = QuantaCluster->new_cluster(n => 3, env => \&stoppable_clock, conf => 'autovacuum = off');
 $c->await_routers(1);
-$c->sql(1, 'CREATE TABLE t (x int)');
+$c->sql(1, q{CREATE TABLE t (x int);
+	CREATE FUNCTION noted() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'has %', 'run'; END $$});
 my $rows = 0;
 
 sub pause_replay
@@ -68,6 +69,12 @@ my ($s, $answer) =
   cancel_on_replica('strict', parse('', 'BEGIN'), execute(''), parse('', $sleep), execute(''), sync());
 is($answer, '1 2 C:BEGIN E:57014 Z:E', 'a query that is sent with its BEGIN is canceled');
 is($s->ask('ROLLBACK'), 'C:ROLLBACK Z:I', 'and the session continues');
+
+($s, $answer) = cancel_on_replica('session', query($sleep));
+$c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;
+$c->wait_replayed($_, 1) for 2, 3;
+$s->sql('SELECT noted()');
+is(scalar(grep { $c->log_of($_) =~ /LOG: .*has run/ } $c->all), 1, 'the query after a canceled one runs on one server');
 
 ($s, $answer) = cancel_on_replica('session', query('BEGIN'));
 is($answer, 'C:BEGIN Z:T', 'a BEGIN alone succeeds');
