@@ -195,6 +195,19 @@ exhaustive "the_log_of_locks_is_out_of_order" violated "$blocks -DWRITES=2 -DUNO
 run "a_declined_response_moves_the_block" violated "$blocks -DDECLINED_POSITION"
 run "a_handover_to_the_next_primary" violated "$blocks -DFAILOVER -DANY_PRIMARY"
 
+model=stand_in
+run "stand_in" holds ""
+run "a_command_does_not_recall" violated "-DNO_RECALL"
+run "a_drain_does_not_recall" violated "-DNO_DRAIN_RECALL"
+run "an_answer_without_the_block" violated "-DEMPTY_ANSWER"
+run "a_recalled_router_does_not_ask" violated "-DNO_CHECK"
+run "a_block_ends_before_its_stand_in" violated "-DUNCHECKED_END"
+run "a_check_ignores_the_log" violated "-DNO_LOG"
+run "a_block_begins_in_a_drain" violated "-DCHECK_IN_DRAIN"
+run "a_recall_ends_before_its_command" violated "-DEARLY_GRANT"
+run "a_recall_ends_without_a_position" violated "-DNO_POSITION"
+run "a_backend_is_exposed_too_late" violated "-DLATE_EXPOSURE"
+
 model=home
 run "home" holds ""
 exhaustive "home_with_two_events" holds "-DEVENTS=2"
