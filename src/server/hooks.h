@@ -62,6 +62,7 @@ typedef enum QdbLayer
 
 	/* Holds a statement back before Citus can send it to a worker. */
 	QDB_LAYER_REPLAY_WINDOW,
+	QDB_LAYER_RECALL,
 	QDB_LAYER_SLOT_ANNOUNCEMENTS,
 	QDB_LAYER_STANDBY_WAIT,
 	QDB_LAYER_SLOT_QUORUM_WAIT,

@@ -10,6 +10,7 @@
 
 #include "server/server.h"
 
+#include "access/sysattr.h"
 #include "executor/executor.h"
 #include "nodes/parsenodes.h"
 
@@ -47,6 +48,28 @@ qdb_waive_privileges(Query *query)
 		entry->requiredPerms = 0;
 	}
 #endif
+}
+
+/* Does the query read this column of any of its tables? */
+static inline bool
+qdb_selects_column(const PlannedStmt *plan, AttrNumber column)
+{
+	int			member = column - FirstLowInvalidHeapAttributeNumber;
+	bool		found = false;
+	ListCell   *cell;
+
+#if PG_VERSION_NUM >= 160000
+	foreach(cell, plan->permInfos)
+	{
+		found |= bms_is_member(member, ((const RTEPermissionInfo *) lfirst(cell))->selectedCols);
+	}
+#else
+	foreach(cell, plan->rtable)
+	{
+		found |= bms_is_member(member, ((const RangeTblEntry *) lfirst(cell))->selectedCols);
+	}
+#endif
+	return found;
 }
 
 #endif							/* QDB_SERVER_STATEMENT_H */

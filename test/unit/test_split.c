@@ -9,6 +9,7 @@
 #include "core/router/lock_log.h"
 #include "core/router/replica_functions.h"
 #include "core/router/split.h"
+#include "core/router/stand_in.h"
 #include "core/router/standing.h"
 
 #include "fixture.h"
@@ -305,6 +306,50 @@ staleness_has_a_bound(void)
 	CHECK(!qdb_is_too_stale(2 * QDB_STALE_US, QDB_STALE_US) && qdb_is_too_stale(-1, QDB_STALE_US));
 }
 
+static bool
+needs_check(QdbStandInState state, char old_status, QdbReading old, char status, QdbReading reading)
+{
+	return qdb_needs_check(&state, qdb_compare_readings(old_status, &old, status, &reading));
+}
+
+static void
+a_recalled_session_asks_the_primary(void)
+{
+	const QdbReading none = {0};
+	const QdbReading one = {.start = 1,.relations = BYTES("abc")};
+	const QdbReading other = {.start = 1,.relations = BYTES("abd")};
+	const QdbReading next = {.start = 2,.relations = BYTES("abc")};
+	const QdbStandInState granted = {.has_block = true,.has_request = true};
+	const QdbStandInState recalled = {.checks = QDB_CHECKS_ALL};
+	const QdbStandInState stands = {.checks = QDB_CHECKS_ALL,.has_block = true};
+	const QdbStandInState subscribes = {.checks = QDB_CHECKS_BLOCKS};
+
+	CHECK(!needs_check(granted, 'T', one, 'T', other) && !needs_check(granted, 'T', one, 'I', one));
+	CHECK(needs_check(recalled, 'I', none, 'T', none) && needs_check(recalled, 'I', none, 'I', one));
+	CHECK(!needs_check(recalled, 'I', none, 'I', none));
+	CHECK(needs_check((QdbStandInState) {.checks = QDB_CHECKS_ALL,.has_request = true}, 'I', none, 'I', none));
+	CHECK(!needs_check(stands, 'T', one, 'T', one));
+	CHECK(needs_check(stands, 'T', one, 'T', other) && needs_check(stands, 'T', one, 'T', next));
+	CHECK(needs_check(stands, 'T', one, 'I', none) && needs_check(stands, 'T', one, 'E', none));
+	CHECK(needs_check(subscribes, 'I', none, 'T', one) && !needs_check(subscribes, 'I', none, 'I', one));
+}
+
+static void
+a_stand_in_follows_its_session(void)
+{
+	const QdbStandInState none = {0};
+	const QdbStandInState block = {.has_block = true};
+	const QdbStandInState request = {.has_request = true};
+
+	CHECK(!qdb_stand_in_lags(&none, 'T', true, true) && !qdb_stand_in_lags(&none, 'I', false, false));
+	CHECK(qdb_stand_in_lags(&none, 'T', false, false) && qdb_stand_in_lags(&block, 'T', false, false));
+	CHECK(!qdb_stand_in_lags(&(QdbStandInState) {.has_block = true,.is_alone = true}, 'T', false, false));
+	CHECK(!qdb_stand_in_lags(&block, 'T', true, false));
+	CHECK(qdb_stand_in_lags(&block, 'I', true, false) && qdb_stand_in_lags(&block, 'E', true, false));
+	CHECK(qdb_stand_in_lags(&(QdbStandInState) {.has_block = true,.is_outdated = true}, 'T', true, false));
+	CHECK(!qdb_stand_in_lags(&request, 'I', true, true) && qdb_stand_in_lags(&request, 'I', true, false));
+}
+
 static const Test tests[] = {
 	TEST(only_reads_are_offered),
 	TEST(a_request_must_be_whole),
@@ -315,6 +360,8 @@ static const Test tests[] = {
 	TEST(what_one_session_has_read_binds_all),
 	TEST(the_routers_of_a_node_have_one_floor),
 	TEST(exclusive_locks_are_found),
+	TEST(a_recalled_session_asks_the_primary),
+	TEST(a_stand_in_follows_its_session),
 	TEST(only_listed_functions_run),
 	TEST(the_primary_precedes_a_distant_replica),
 	TEST(a_replica_reports_its_wait),

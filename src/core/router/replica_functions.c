@@ -21,7 +21,7 @@ static const char *const stable_symbols[] = {
 	"cash_*", "*_cash", "xml_*", "ts_*", "*to_tsquery", "get_current_ts_config", "*_in", "*_out", "reg*",
 	"pg_convert*", "length_in_encoding", "getdatabaseencoding", "pg_client_encoding", "PG_char_to_encoding",
 	"PG_encoding_to_char", "pg_typeof", "pg_collation_for", "pg_column_size",
-	"current_database", "current_schema*", "current_user", "session_user",
+	"current_database", "current_schema", "current_user", "session_user",
 	"has_*", "pg_has_role_*", "row_security_active*", "aclexplode",
 	"format_type", "oidvectortypes", "*_is_visible", "*_is_updatable", "pg_options_to_table", "pg_get_expr*",
 	"pg_get_constraintdef*", "pg_get_function*", "pg_get_indexdef*", "pg_get_partkeydef", "pg_get_ruledef*",

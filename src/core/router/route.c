@@ -188,6 +188,37 @@ walk_turn(QdbWalker *w, QdbTurn *turn)
 	w->bad |= turn->kind > QDB_TURN_WAIT;
 }
 
+static void
+walk_progress(QdbWalker *w, QdbReaderProgress *progress)
+{
+	walk_commit(w, &progress->position);
+	walk_sized(w, &progress->relations);
+	walk_sized(w, &progress->query);
+	w->bad |= progress->relations.length % sizeof(uint32_t) != 0;
+}
+
+static void
+walk_stand_in(QdbWalker *w, QdbStandIn *stand_in)
+{
+	qdb_walk_u8(w, &stand_in->purpose);
+	qdb_walk_u8(w, &stand_in->status);
+	qdb_walk_bool(w, &stand_in->is_alone);
+	qdb_walk_bool(w, &stand_in->is_running);
+	qdb_walk_i64(w, &stand_in->running_us);
+	walk_progress(w, &stand_in->progress);
+	walk_reading(w, &stand_in->reading);
+	w->bad |= stand_in->purpose > QDB_STAND_IN_CHECK || stand_in->running_us < 0;
+}
+
+static void
+walk_recall(QdbWalker *w, QdbRecall *recall)
+{
+	qdb_walk_u8(w, &recall->event);
+	qdb_walk_u8(w, &recall->checks);
+	walk_commit(w, &recall->position);
+	w->bad |= recall->event > QDB_RECALL_RELOADED || recall->checks > QDB_CHECKS_ALL;
+}
+
 /* An empty string precedes it. */
 static void
 walk_signature(QdbWalker *w, QdbBytes *bytes)
@@ -302,6 +333,15 @@ walk_note(QdbWalker *w, void *fields)
 			break;
 		case QDB_NOTE_TURN:
 			walk_turn(w, &note->turn);
+			break;
+		case QDB_NOTE_PROGRESS:
+			walk_progress(w, &note->progress);
+			break;
+		case QDB_NOTE_STAND_IN:
+			walk_stand_in(w, &note->stand_in);
+			break;
+		case QDB_NOTE_RECALL:
+			walk_recall(w, &note->recall);
 			break;
 		default:
 			w->bad = true;

@@ -29,6 +29,7 @@
 #define QDB_FEATURE_SUPPLY		"s" /* accepted with the note SUPPLY */
 #define QDB_FEATURE_CONFIRM		"c" /* the router answers WANT on every link */
 #define QDB_FEATURE_SPLIT	"a"		/* for the route auto; accepted with the note POSITION */
+#define QDB_FEATURE_STAND_IN	"i" /* likewise; the primary accepts it with the note RECALL */
 
 /*
  * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
@@ -187,7 +188,7 @@ typedef enum QdbOutcome
 #define QDB_SUPPLY_PREPARE		'Q' /* the body is the text of the PREPARE */
 #define QDB_SUPPLY_UNNAMED		'U' /* has a signature as its shape; a Parse
 									 * follows, and gets no ParseComplete */
-#define QDB_SUPPLY_TURN		'T'	/* the body is a TURN note */
+#define QDB_SUPPLY_TURN		'T'	/* the body is a TURN or STAND_IN note */
 #define QDB_SUPPLY_CANCEL		'X' /* the next request has been canceled; since cluster version 7 */
 #define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
 #define QDB_SUPPLY_NO_MORE		'.'
@@ -266,7 +267,8 @@ typedef struct QdbReading
 	int64_t		start;			/* of the block, as now() returns it */
 	uint8_t		access;			/* QdbAccess */
 	bool		has_queried;
-	QdbBytes	relations;		/* OIDs, in the byte order of the machine */
+	QdbBytes	relations;		/* OIDs, in the byte order of the machine; outside
+								 * a block, those that the request has named */
 } QdbReading;
 
 typedef enum QdbTurnKind
@@ -290,6 +292,58 @@ typedef struct QdbTurn
 	uint8_t		status;			/* the client's last transaction status */
 	QdbReading	reading;		/* the last one, or zero */
 } QdbTurn;
+
+/* A request or a block on a replica has lasted.  Between requests, both byte strings are empty. */
+typedef struct QdbReaderProgress
+{
+	QdbCommitEnd position;		/* of replay, while the request had these locks */
+	QdbBytes	relations;
+	QdbBytes	query;
+} QdbReaderProgress;
+
+typedef enum QdbStandInPurpose
+{
+	QDB_STAND_IN_FOLLOW,
+	QDB_STAND_IN_ANSWER,		/* to a recall */
+	QDB_STAND_IN_CHECK			/* the client gets this response only if the backend agrees */
+} QdbStandInPurpose;
+
+/* What the session has on a replica. */
+typedef struct QdbStandIn
+{
+	uint8_t		purpose;		/* QdbStandInPurpose */
+	uint8_t		status;			/* of the transaction */
+	bool		is_alone;		/* the replica is gone */
+	bool		is_running;		/* it has a request */
+	int64_t		running_us;		/* for this long */
+	QdbReaderProgress progress;		/* may be zero if that request has been reported before */
+	QdbReading	reading;
+} QdbStandIn;
+
+/* Which responses of a replica the backend on the primary has to check. */
+typedef enum QdbChecks
+{
+	QDB_CHECKS_NONE,
+	QDB_CHECKS_BLOCKS,			/* those that leave a block with new locks */
+	QDB_CHECKS_ALL
+} QdbChecks;
+
+typedef enum QdbRecallEvent
+{
+	QDB_RECALL_RULE,			/* only "checks" is new */
+	QDB_RECALL_ASK,				/* a command or a drain is waiting for the router's answer */
+	QDB_RECALL_PASSED,			/* these two answer a check */
+	QDB_RECALL_REFUSED,
+	QDB_RECALL_CANCELED,		/* pg_cancel_backend() is meant for the running request */
+	QDB_RECALL_RELOADED			/* the primary is reloading its configuration */
+} QdbRecallEvent;
+
+typedef struct QdbRecall
+{
+	uint8_t		event;			/* QdbRecallEvent */
+	uint8_t		checks;			/* QdbChecks, from now on */
+	QdbCommitEnd position;		/* with PASSED: as in a POSITION note */
+} QdbRecall;
 
 typedef enum QdbNoteKind
 {
@@ -337,7 +391,12 @@ typedef enum QdbNoteKind
 	QDB_NOTE_WANT,				/* asks for a statement */
 	QDB_NOTE_UNREAD,			/* the messages that preceded the reply, to be
 								 * sent again */
-	QDB_NOTE_CHECKS_CLIENT		/* client_connection_check_interval is set */
+	QDB_NOTE_CHECKS_CLIENT,		/* client_connection_check_interval is set */
+
+	/* QDB_FEATURE_STAND_IN */
+	QDB_NOTE_PROGRESS,			/* from the backend on a replica: at any time */
+	QDB_NOTE_STAND_IN,			/* from the router: in an item */
+	QDB_NOTE_RECALL				/* from the backend on the primary: before WELCOME, and at any time */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -393,6 +452,9 @@ typedef struct QdbNote
 		QdbCommitEnd position;	/* has all acknowledged commits; zero from a replica */
 		QdbReading	reading;
 		QdbTurn		turn;
+		QdbReaderProgress progress;
+		QdbStandIn	stand_in;
+		QdbRecall	recall;
 		bool		replayed;	/* if false, the backend exits */
 		struct
 		{

@@ -101,6 +101,7 @@ typedef struct QdbResponse
 	uint32_t	length;			/* of the messages that have been judged */
 	bool		vouched;
 	bool		failed;
+	bool		is_held;		/* it is complete, and the primary is checking it */
 	int64_t		wait_us;		/* for replay */
 } QdbResponse;
 

@@ -61,7 +61,7 @@ static void
 check_canceled(void)
 {
 	qdb_check_kept_cancel();
-	qdb_check_missed_commits();
+	qdb_prepare_to_read();
 }
 
 static void
@@ -345,7 +345,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
-	qdb_check_missed_commits();
+	qdb_prepare_to_read();
 	qdb_check_lost_transaction();
 	if (qdb_is_reader)
 		qdb_check_reader_function(object_id);
@@ -461,6 +461,7 @@ qdb_install_routed(void)
 	qdb_watch_output();
 	qdb_install_carry_barrier();
 	qdb_watch_commits();
+	qdb_announce_commands();
 }
 
 void
@@ -472,4 +473,6 @@ qdb_routed_shmem(bool starts)
 	qdb_queue_shmem(starts);
 	qdb_reasons_shmem(starts);
 	qdb_commits_shmem(starts);
+	qdb_exposure_shmem(starts);
+	qdb_announcements_shmem(starts);
 }

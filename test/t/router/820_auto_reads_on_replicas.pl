@@ -39,6 +39,12 @@ is($s->sql(q{SELECT nextval('s')}) . $s->sql('SELECT last_value FROM s') . $s->s
 	'sequences are those of the primary');
 is($s->sql('SELECT pg_is_in_recovery()'), 'f', 'so is the role of the server');
 is($s->sql('SELECT pg_backend_pid()'), unpack('N', $s->{key}), 'and the process');
+$c->sql(1, 'CREATE TABLE counted (x int); INSERT INTO counted VALUES (1)');
+is($s->sql('SELECT cmin FROM counted'), $c->sql(1, 'SELECT cmin FROM counted'), 'and the command IDs');
+my $seeded = QuantaAuto->new($c, 1);
+$seeded->sql($_) for 'SELECT setseed(0.5)', 'DISCARD ALL';
+is($seeded->sql('SELECT random()'), $c->sql(1, 'SELECT random() FROM setseed(0.5)'), 'and the seed, even after DISCARD');
+undef $seeded;
 is($s->sql('TABLE u'), 5, 'an unlogged table can be read');
 $s->sql('DISCARD ALL');
 read_there('TABLE t');
@@ -84,24 +90,6 @@ read_there('TABLE altered', 'BEGIN READ ONLY');
 is($s->sql(q{SELECT mode FROM pg_locks WHERE relation = 'altered'::regclass}), 'AccessShareLock', 'it keeps its locks');
 is($s->ask('DELETE FROM t'), 'E:25006 Z:E', 'and its access mode');
 $s->sql('ROLLBACK');
-
-read_there('TABLE altered', 'BEGIN');
-$c->sql(1, 'BEGIN; LOCK altered; COMMIT');
-is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'it fails if an exclusive lock has overtaken it');
-is($s->ask('ROLLBACK') . $s->sql('SELECT count(*) = 0 FROM altered'), 'C:ROLLBACK Z:It', 'and stores nothing');
-
-read_there('TABLE altered', 'BEGIN');
-$c->sql(1, 'DROP TABLE altered; CREATE TABLE altered (x int)');
-is($s->ask('INSERT INTO altered VALUES (1)'), 'E:40001 Z:E', 'or if its table has been replaced');
-$s->sql('ROLLBACK');
-
-my $locker = QuantaSession->new($c, 1);
-$locker->sql('SET synchronous_commit = off; CREATE TEMP TABLE scratch (x int)');
-read_there('TABLE altered', 'BEGIN');
-$locker->sql(q{DO 'BEGIN FOR i IN 1 .. 4200 LOOP LOCK scratch; COMMIT; END LOOP; END'});
-is($s->ask('INSERT INTO altered VALUES (1)'), 'C:INSERT 0 1 Z:T', 'but not because of locks on temporary tables');
-$s->sql('ROLLBACK');
-undef $locker;
 
 read_there('TABLE t', 'BEGIN');
 is($s->ask('SELECT 1 / (x - x) FROM t') . $s->ask('TABLE t') . $s->ask('COMMIT'),
@@ -177,6 +165,10 @@ sub sleep_on_replica
 
 sub sleepers { return join(' ', map { $c->sql($_, $sleeps) } $c->all) }
 
+my $canceled = sleep_on_replica();
+$c->sql(1, 'SELECT pg_cancel_backend(' . unpack('N', $canceled->{key}) . ')');
+like($canceled->answer, qr/E:57014 Z:I$/, 'pg_cancel_backend() ends a query on a replica');
+$c->becomes(\&sleepers, '0 0 0', 'which stops running there');
 my $terminated = sleep_on_replica();
 $c->sql(1, 'SELECT pg_terminate_backend(' . unpack('N', $terminated->{key}) . ')');
 $c->becomes(\&sleepers, '0 0 0', 'pg_terminate_backend() ends a query on a replica');

@@ -12,8 +12,7 @@ use Test::More;
 # The files that may differ, each with the item of "Differences" in docs/applications/auto.md that explains it.
 my %differs = (
 	'regress/stats' => 'statistics show a read on the server that runs it',
-	'isolation/stats' => 'statistics show a read on the server that runs it',
-	'isolation/timeouts' => 'LOCK TABLE does not wait for a block on a replica');
+	'isolation/stats' => 'statistics show a read on the server that runs it');
 
 my $suites = $ENV{QUANTADB_SUITES} or die 'QUANTADB_SUITES is not set';
 my ($libraries) = split /\n/, QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--pkglibdir');
@@ -47,22 +46,6 @@ sub output_of
 	return QuantaCluster::slurp("$work/$route-$suite/results/$name.out") =~ s{\Q$work/$route-$suite\E}{}gr;
 }
 
-# Which blocks begin on a replica depends on timing, so this difference is recognized by its form.  A permutation may
-# differ only from a step on at which DDL or LOCK TABLE waits on a direct connection, and does not with the route auto.
-sub only_ddl_does_not_wait
-{
-	my ($expected, $output) = map { [ split /^(?=starting permutation)/m ] } @_;
-	my $ddl = qr/\b(?:ALTER|CLUSTER|DROP|LOCK|REINDEX|TRUNCATE|VACUUM)\b/i;
-	return 0 if !@$expected || @$expected != @$output;
-	for my $i (grep { $expected->[$_] ne $output->[$_] } 0 .. $#$expected)
-	{
-		my ($same) = ($expected->[$i] ^ $output->[$i]) =~ /^(\0*)/;
-		my ($step) = substr($expected->[$i], 0, length $same) =~ /.*^(step .*)/ms;
-		return 0 if substr($expected->[$i], length $same) !~ /^ <waiting/ || $step !~ $ddl;
-	}
-	return 1;
-}
-
 # Some tests have several expected outputs, and two direct runs need not give the same one.
 sub check_suite
 {
@@ -79,13 +62,11 @@ sub check_suite
 		my @expected = map { QuantaCluster::slurp($_) } glob "$suites/$suite/expected/$name\{,_[0-9]}.out";
 		my $is_same = grep { $_ ne '' && $_ eq $output } output_of('direct', $suite, $name), @expected;
 		my $reason = $is_same ? 'the same' : $differs{"$suite/$name"};
-		$reason //= 'DDL does not wait for a block on a replica'
-		  if only_ddl_does_not_wait(output_of('direct', $suite, $name), $output);
 		ok($reason, "$suite/$name: " . ($reason // 'differs'));
 	}
 	return;
 }
 
-check_suite(qw(regress pg_regress parallel_schedule));
 check_suite(qw(isolation pg_isolation_regress isolation_schedule));
+check_suite(qw(regress pg_regress parallel_schedule));
 done_testing();

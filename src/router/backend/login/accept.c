@@ -170,6 +170,7 @@ take_offers(Port *port, const char *name, QdbBytes letters)
 
 	/* The route can be the default of a port, so the client may not have named it. */
 	qdb_session_splits = qdb_caller_token == 0 && is_offered(letters, QDB_FEATURE_SPLIT);
+	qdb_router_follows = qdb_session_splits && is_offered(letters, QDB_FEATURE_STAND_IN);
 	if (qdb_session_splits)
 		port->guc_options = lappend(lappend(port->guc_options, pstrdup("quantadb.route")), pstrdup("auto"));
 }

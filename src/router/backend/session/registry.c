@@ -282,6 +282,19 @@ drain_stage(void)
 	return sessions->drainer != 0 && sessions->drainer == qdb_shared->workers.coordinator_pid ? sessions->stage : QDB_DRAIN_NONE;
 }
 
+bool
+qdb_is_draining(void)
+{
+	return drain_stage() != QDB_DRAIN_NONE;
+}
+
+bool
+qdb_drain_blocks(void)
+{
+	pg_memory_barrier();
+	return drain_stage() >= QDB_DRAIN_BLOCK;
+}
+
 /* Could the router resend or replay the current work on another server? */
 bool
 qdb_is_repeatable(void)
@@ -338,10 +351,11 @@ qdb_become_idle(void)
 		qdb_wake_coordinator();
 }
 
+/* A block on a replica has a stand-in here before its session stops being exposed. */
 static QdbDrainCensus
 take_census(void)
 {
-	QdbDrainCensus census = {0};
+	QdbDrainCensus census = {.watched = qdb_recall_sessions(InvalidOid)};
 
 	for (int i = 0; i < MaxBackends; i++)
 	{

@@ -55,7 +55,7 @@ qdb_receive_any_note(char type, uint32 kinds, QdbNote *note)
 	pq_startmsgread();
 	if (pq_getbyte() != type || pq_getmessage(&body, 2 * QDB_NOTE_MAX_BYTES) != 0)
 		proc_exit(0);			/* the router has abandoned this link */
-	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || (kinds & 1U << note->kind) == 0)
+	if (!qdb_note_decode((uint8 *) body.data, body.len, note) || note->kind >= 32 || (kinds & 1U << note->kind) == 0)
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
 }
 
@@ -105,6 +105,21 @@ qdb_put_note(StringInfo into, const QdbNote *note)
 		qdb_append_message(into, QDB_NOTE, body, length);
 	else
 		pq_putmessage(QDB_NOTE, body, length);
+}
+
+void
+qdb_put_note_aside(const QdbNote *note, bool flushes)
+{
+	const int	header = 5;
+	StringInfoData message;
+
+	initStringInfo(&message);
+	qdb_put_note(&message, note);
+	if (qdb_phase < QDB_PHASE_LEAVING)
+		(void) qdb_server_methods->putmessage(QDB_NOTE, message.data + header, message.len - header);
+	if (flushes)
+		(void) pq_flush();
+	pfree(message.data);
 }
 
 void

@@ -82,10 +82,22 @@ extern bool qdb_next_message_is(char type);
 
 /* Appends the note to a receipt's response, or sends it to the router if "into" is NULL. */
 extern void qdb_put_note(StringInfo into, const QdbNote *note);
+
+/* Sends a note that is no part of a response, so no receipt or transcript has it. */
+extern void qdb_put_note_aside(const QdbNote *note, bool flushes);
 extern void qdb_append_message(StringInfo into, char type, const char *body, size_t length);
 
 /* Raises 40001 if the client is in a transaction that was lost with its previous backend. */
 extern void qdb_check_lost_transaction(void);
+
+/* ---- exposure.c ---- */
+extern void qdb_exposure_shmem(bool starts);
+extern void qdb_expose_session(void);
+extern void qdb_end_exposure(void);
+extern bool qdb_is_recalled(void);
+
+/* Returns the number of sessions whose answer is still awaited. */
+extern int	qdb_recall_sessions(Oid database);
 
 /* ---- registry.c ---- */
 extern void qdb_registry_shmem(bool starts);
@@ -94,6 +106,8 @@ extern bool qdb_session_is_superseded(void);
 extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_cancel_backend_of_link(uint64 link);
+extern bool qdb_is_draining(void);
+extern bool qdb_drain_blocks(void);	/* new transactions */
 extern bool qdb_is_repeatable(void);
 extern void qdb_wait_at_most(long ms);
 extern void qdb_publish_pins(uint16 pins);

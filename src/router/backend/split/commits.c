@@ -8,7 +8,7 @@
  *
  * The primary shows a commit that waits for no quorum before any replica has it.  So the latest one is published too.
  *
- * Locks on a replica delay nothing on the primary.  So each transaction logs its ACCESS EXCLUSIVE locks before it
+ * A replica can answer before it has replayed a lock.  So each transaction logs its ACCESS EXCLUSIVE locks before it
  * commits or is prepared.  A lock that it has released before, as VACUUM does, has protected no change.
  *
  *-------------------------------------------------------------------------

@@ -25,6 +25,7 @@
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
 #include "server/settings.h"
+#include "server/statement.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
@@ -160,6 +161,7 @@ qdb_become_reader(void)
 		misses_reload = true;
 	ConfigReloadPending = false;
 	qdb_set_up_yielding(qdb_exit_reader);
+	qdb_watch_progress();
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
@@ -244,8 +246,11 @@ qdb_check_reader_query(const PlannedStmt *plan)
 	ListCell   *cell;
 
 	check_server();
+	qdb_note_progress(plan);
 	if (!qdb_is_plain_read(plan) || plan->hasModifyingCTE || plan->rowMarks != NIL)
 		decline("a write or row lock in", debug_query_string);
+	if (qdb_selects_column(plan, MinCommandIdAttributeNumber) || qdb_selects_column(plan, MaxCommandIdAttributeNumber))
+		decline("a command ID, which is not replicated, in", debug_query_string);
 	if (expects_long_response(plan))
 		decline("the estimated size of the result of", debug_query_string);
 	if (qdb_ask_distributed(is_in_database))
@@ -441,6 +446,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 		qdb_give_up_reading();
 	report_wait();
 	memset(reading, 0, sizeof(*reading));
+	reading->relations = qdb_finish_progress(status);
 	reading->position.lsn = GetCurrentReplayRecPtr(&reading->position.timeline);
 	if (status == 'T')
 		qdb_yield_while_idle(reading->position.lsn);

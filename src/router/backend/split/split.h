@@ -23,6 +23,42 @@ extern XLogRecPtr qdb_last_unconfirmed_commit(void);
 extern bool qdb_hides_commit_before(XLogRecPtr position);
 extern bool qdb_was_changed_since(Oid relation, XLogRecPtr position);
 
+/* ---- announce.c: in all sessions ---- */
+
+extern void qdb_announcements_shmem(bool starts);
+extern void qdb_announce_commands(void);
+
+/* For this database.  The position must be read afterward. */
+extern QdbChecks qdb_announced_checks(void);
+extern XLogRecPtr qdb_end_of_announced_locks(void);
+
+/* ---- stand_in.c: in the backend on the primary ---- */
+
+/* The router has offered QDB_FEATURE_STAND_IN. */
+extern bool qdb_router_follows;
+
+extern void qdb_stand_in(const QdbStandIn *stand_in);
+extern bool qdb_admit_response(const QdbStandIn *check);
+extern int64 qdb_request_runs_since(void);	/* 0 unless one is known to run on a replica */
+extern void qdb_give_way(char status, const QdbReading *reading);
+extern void qdb_take_missing_locks(void);
+extern void qdb_release_kept_locks(void);
+
+/* ---- recall.c: in the backend on the primary ---- */
+
+extern void qdb_accept_recalls(void);
+extern void qdb_begin_rest(bool has_lost_handler);
+extern void qdb_end_rest(void);
+extern void qdb_take_stand_in_note(const QdbStandIn *stand_in, QdbCommitEnd (*get_position) (void));
+extern void qdb_pass_on_signals(void);
+extern void qdb_report_checks(char status);
+
+/* ---- progress.c: in the backend on a replica ---- */
+
+extern void qdb_watch_progress(void);
+extern void qdb_note_progress(const PlannedStmt *plan);
+extern QdbBytes qdb_finish_progress(char status);
+
 /* ---- reader.c: in the backend on a replica ---- */
 
 /* Set once the login is complete, so a login trigger is not restricted. */
@@ -61,8 +97,8 @@ extern bool qdb_session_splits;
 extern void qdb_accept_split(void);
 extern void qdb_split_after_utility(NodeTag kind);
 
-/* Called before anything is read.  Raises an error if a cancel request or a timeout has ended the wait for commits. */
-extern void qdb_check_missed_commits(void);
+/* Called before anything is read.  Finishes what the turn had to leave to a statement, which may fail. */
+extern void qdb_prepare_to_read(void);
 
 /* Called at the end of each request. */
 extern void qdb_report_split(char status);

@@ -13,27 +13,21 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
-#include "parser/parser.h"
 #include "server/client.h"
-#include "storage/lmgr.h"
 #include "storage/proc.h"
-#include "tcop/utility.h"
 #include "utils/backend_status.h"
 #include "utils/inval.h"
-#include "utils/snapmgr.h"
 
 #include "base/epoch_record.h"
 #include "base/router_pool.h"
 #include "base/wal/holdup.h"
 #include "core/router/split.h"
 
-/* How long the primary waits for the locks of a block. */
+/* The longest that a replica waits for replay. */
 #define PATIENCE_US		INT64CONST(1000000)
 
 /* For this long after a TURN note, the primary assumes that the router has readers on replicas. */
 #define READERS_US		INT64CONST(1000000)
-
-#define CHANGED "A table that the transaction had read on a replica has been locked exclusively since."
 
 bool		qdb_session_splits = false;
 
@@ -46,6 +40,7 @@ static int64 has_readers_until_us = 0;
 static bool shows_command = false;	/* replicas must replay all WAL of this
 									 * request */
 static bool has_napped = false; /* in this turn */
+static bool has_lost_handler = true;	/* that of recall.c for cancel requests */
 
 /* A wait for the commits before this position has ended early, by a timeout or a cancel request. */
 static XLogRecPtr missed_lsn = InvalidXLogRecPtr;
@@ -116,55 +111,6 @@ replace_settings(QdbBytes settings)
 
 /* ---- on the primary ---- */
 
-/* The command passes through all hooks, so the block is recorded for a replay like any other. */
-static void
-begin_block(const QdbReading *reading)
-{
-	static const char *const commands[] = {
-		[QDB_ACCESS_DEFAULT] = "BEGIN ISOLATION LEVEL READ COMMITTED",
-		[QDB_ACCESS_READ_ONLY] = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY",
-		[QDB_ACCESS_READ_WRITE] = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE"
-	};
-	const char *text = commands[reading->access];
-	PlannedStmt *pstmt = makeNode(PlannedStmt);
-
-	StartTransactionCommand();
-	qdb_set_transaction_start(reading->start);
-	pstmt->commandType = CMD_UTILITY;
-	pstmt->canSetTag = true;
-	pstmt->utilityStmt = linitial_node(RawStmt, raw_parser(text, RAW_PARSE_DEFAULT))->stmt;
-	ProcessUtility(pstmt, text, false, PROCESS_UTILITY_TOPLEVEL, NULL, NULL, None_Receiver, NULL);
-	CommitTransactionCommand();
-	qdb_forget_tag();
-}
-
-/*
- * Returns false if a single server would have made another transaction wait for this one.  A wait in the queue of a
- * lock could end with an error.
- */
-static bool
-lock_again(const QdbReading *reading)
-{
-	int64		deadline_us = qdb_now_us() + PATIENCE_US;
-
-	for (uint32 done = 0; done < reading->relations.length; done += sizeof(Oid))
-	{
-		Oid			relation;
-
-		memcpy(&relation, reading->relations.data + done, sizeof(relation));
-		while (!ConditionalLockRelationOid(relation, AccessShareLock))
-		{
-			if (qdb_now_us() > deadline_us)
-				return false;
-			nap();
-		}
-		if (reading->position.timeline != GetWALInsertionTimeLine() ||
-			qdb_was_changed_since(relation, reading->position.lsn))
-			return false;
-	}
-	return true;
-}
-
 /* After a cancel request or a timeout, statements fail before they read, and the router sends the position again. */
 static void
 await_commits(QdbCommitEnd shown)
@@ -187,16 +133,27 @@ await_commits(QdbCommitEnd shown)
 }
 
 /* This outlasts the request, because the router may already have sent the next one of a pipeline. */
-void
-qdb_check_missed_commits(void)
+static void
+check_missed_commits(void)
 {
-	if (missed_lsn == InvalidXLogRecPtr || qdb_in_router_work)
+	if (missed_lsn == InvalidXLogRecPtr)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
 			 has_timed_out ? errmsg("canceling statement due to statement timeout") :
 			 errmsg("canceling statement due to user request"),
 			 errdetail("The session was waiting for a commit that a replica has already shown.")));
+}
+
+/* During a request here, the session has nothing on a replica. */
+void
+qdb_prepare_to_read(void)
+{
+	if (!qdb_session_splits || qdb_in_router_work)
+		return;
+	qdb_end_exposure();
+	check_missed_commits();
+	qdb_take_missing_locks();
 }
 
 /* A request such as BEGIN succeeds all the same, so the router needs to be told. */
@@ -207,67 +164,6 @@ report_missed_commits(void)
 		qdb_put_note(NULL, &nowhere);
 	else
 		missed_lsn = InvalidXLogRecPtr;
-}
-
-static void
-continue_block(const QdbReading *reading, char status)
-{
-	begin_block(reading);
-	if (status != 'T')
-		AbortCurrentTransaction();
-	else if (!lock_again(reading))
-	{
-		qdb_forbid_replay(CHANGED);
-		qdb_publish_reason(QDB_REASON_LOST, CHANGED);
-		qdb_transaction_lost = true;
-	}
-	else if (reading->has_queried)
-		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether
-											 * there has been one */
-}
-
-/* A replica gets only WAL that has been flushed. */
-static void
-take_turn_on_primary(const QdbTurn *turn)
-{
-	has_readers_until_us = qdb_now_us() + READERS_US;
-	if (turn->kind == QDB_TURN_REST)
-		XLogFlush(qdb_last_unconfirmed_commit());
-	else
-		await_commits(turn->floor);
-	if (turn->kind == QDB_TURN_RESUME && turn->status != 'I')
-		continue_block(&turn->reading, (char) turn->status);
-}
-
-/* ---- on both ---- */
-
-static void
-take_turn(QdbBytes body)
-{
-	QdbNote		note;
-	const QdbTurn *turn = &note.turn;
-
-	if (!qdb_note_decode(body.data, body.length, &note) || note.kind != QDB_NOTE_TURN)
-		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
-	qdb_in_router_work = true;
-	if (turn->kind == QDB_TURN_RESUME)
-		qdb_renew_supply(turn->drops_statements, turn->lacks_statements);
-	if (!qdb_is_reader)
-		take_turn_on_primary(turn);
-	else if (turn->kind == QDB_TURN_REST)
-		abandon_block();
-	else
-	{
-		await_floor(turn->floor);
-		if (turn->settings.length > 0)
-			replace_settings(turn->settings);
-	}
-	if (has_napped)
-		qdb_end_keeping_cancel();
-	has_napped = false;
-
-	/* A canceled request reads nothing, so it need not wait before its query is analyzed either. */
-	qdb_in_router_work = qdb_is_reader && qdb_has_kept_cancel();
 }
 
 /* The session's own commit, and those of others that it has seen, may not have waited for a quorum. */
@@ -287,6 +183,80 @@ visible_end(void)
 	if (qdb_now_us() < has_readers_until_us)
 		XLogFlush(end);
 	return end;
+}
+
+/* A block must not begin on a replica that lacks a lock which a command has been granted here. */
+static QdbCommitEnd
+position_for_router(void)
+{
+	XLogRecPtr	locks = qdb_end_of_announced_locks();
+	QdbCommitEnd position = {GetWALInsertionTimeLine(), visible_end()};
+
+	if (locks > position.lsn)
+	{
+		XLogFlush(locks);
+		position.lsn = locks;
+	}
+	return position;
+}
+
+/* A replica gets only WAL that has been flushed. */
+static void
+take_turn_on_primary(const QdbTurn *turn)
+{
+	if (turn->kind == QDB_TURN_REST)
+	{
+		qdb_begin_rest(has_lost_handler);
+		has_lost_handler = false;
+		XLogFlush(qdb_last_unconfirmed_commit());
+		return;
+	}
+	if (turn->kind == QDB_TURN_RESUME)
+	{
+		qdb_end_rest();
+		qdb_give_way((char) turn->status, &turn->reading);
+	}
+	qdb_end_exposure();
+	await_commits(turn->floor);
+}
+
+/* ---- on both ---- */
+
+static void
+take_turn(QdbBytes body)
+{
+	QdbNote		note;
+	const QdbTurn *turn = &note.turn;
+
+	if (!qdb_note_decode(body.data, body.length, &note) ||
+		(note.kind != QDB_NOTE_TURN && (note.kind != QDB_NOTE_STAND_IN || qdb_is_reader)))
+		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid control message from router")));
+	qdb_in_router_work = true;
+	if (!qdb_is_reader)
+		has_readers_until_us = qdb_now_us() + READERS_US;
+	if (note.kind == QDB_NOTE_TURN && turn->kind == QDB_TURN_RESUME)
+		qdb_renew_supply(turn->drops_statements, turn->lacks_statements);
+	if (note.kind == QDB_NOTE_STAND_IN)
+		qdb_take_stand_in_note(&note.stand_in, position_for_router);
+	else if (!qdb_is_reader)
+		take_turn_on_primary(turn);
+	else if (turn->kind == QDB_TURN_REST)
+		abandon_block();
+	else
+	{
+		await_floor(turn->floor);
+		if (turn->settings.length > 0)
+			replace_settings(turn->settings);
+	}
+	if (has_napped)
+		qdb_end_keeping_cancel();
+	has_lost_handler |= has_napped;
+	has_napped = false;
+
+	/* A canceled request reads nothing, so it need not wait before its query is analyzed either. */
+	qdb_in_router_work = qdb_is_reader && qdb_has_kept_cancel();
+	if (!qdb_is_reader)
+		qdb_pass_on_signals();
 }
 
 static void
@@ -309,6 +279,7 @@ qdb_accept_split(void)
 	{
 		XLogFlush(qdb_last_unconfirmed_commit());
 		send_position(visible_end());
+		qdb_accept_recalls();
 	}
 	else
 	{
@@ -328,7 +299,7 @@ qdb_split_after_utility(NodeTag kind)
 static void
 report_position(void)
 {
-	XLogRecPtr	lsn = visible_end();
+	XLogRecPtr	lsn = position_for_router().lsn;
 	XLogRecPtr	written = Max(XactLastRecEnd, XactLastCommitEnd);
 
 	if (shows_command)
@@ -347,7 +318,11 @@ qdb_report_split(char status)
 	if (qdb_is_reader)
 		qdb_report_reading(status, floor_timeline);
 	else
+	{
+		qdb_release_kept_locks();
+		qdb_report_checks(status);
 		report_position();
+	}
 	if (missed_lsn != InvalidXLogRecPtr)
 		report_missed_commits();
 

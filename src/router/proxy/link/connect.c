@@ -53,6 +53,7 @@ qdb_close_link(QdbSession *session)
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
 	link->asked = link->rests = false;
+	link->stand_in = (QdbStandInState) {0};
 	qdb_end_supply(link);
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->search.tries, MAX_RETRY_US);
 }

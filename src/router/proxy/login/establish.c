@@ -206,7 +206,7 @@ send_hello(QdbSession *session)
 	qdb_buffer_add(&parameters, QDB_FEATURE_SUPPLY, 1);
 	qdb_buffer_add(&parameters, QDB_FEATURE_CONFIRM, 1);
 	if (session->split != NULL)
-		qdb_buffer_add(&parameters, QDB_FEATURE_SPLIT, 1);
+		qdb_buffer_add(&parameters, QDB_FEATURE_SPLIT QDB_FEATURE_STAND_IN, 2);
 	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
@@ -257,7 +257,7 @@ handle_login_note(QdbSession *session, QdbBytes body)
 
 	if (!qdb_note_decode(body.data, body.length, &note) ||
 		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_SUPPLY &&
-		 note.kind != QDB_NOTE_POSITION && note.kind != QDB_NOTE_WELCOME))
+		 note.kind != QDB_NOTE_POSITION && note.kind != QDB_NOTE_RECALL && note.kind != QDB_NOTE_WELCOME))
 		qdb_fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 	{
@@ -269,6 +269,8 @@ handle_login_note(QdbSession *session, QdbBytes body)
 		link->supply.accepted = true;
 	else if (note.kind == QDB_NOTE_DATABASE)
 		link->database = note.database;
+	else if (note.kind == QDB_NOTE_RECALL)
+		qdb_take_recall_note(session, &note.recall);
 	else if (note.kind == QDB_NOTE_POSITION)
 	{
 		link->supply.active = true;

@@ -263,7 +263,10 @@ handle_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_HOLDS:
 			if (session->split != NULL)
+			{
 				session->split->has_locked |= ((session->state.pins ^ note.holds.pins) & QDB_PIN_LOCK) != 0;
+				session->split->has_seed |= (note.holds.pins & QDB_PIN_SEED) != 0;
+			}
 			session->state.pins = note.holds.pins;
 			session->state.may_resend = note.holds.resend;
 			break;
@@ -313,6 +316,9 @@ handle_note(QdbSession *session, QdbBytes body)
 			break;
 		case QDB_NOTE_READING:
 			qdb_take_reading_note(session, &note.reading, body);
+			break;
+		case QDB_NOTE_RECALL:
+			qdb_take_recall_note(session, &note.recall);
 			break;
 		case QDB_NOTE_LEAVE:
 			qdb_steps->lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY :

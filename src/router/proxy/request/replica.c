@@ -65,19 +65,24 @@ judge(QdbSession *session, QdbMessage *last)
 	const QdbSocket *server = &session->link.socket;
 	QdbResponseVerdict verdict = QDB_RESPONSE_PENDING;
 
+	if (response->is_held)
+		return qdb_check_response(session);
 	while (verdict == QDB_RESPONSE_PENDING && response->length < server->in.length)
 	{
 		QdbBytes	rest = {server->in.data + response->length, server->in.length - response->length};
 
 		if (!qdb_peek_message(rest, last))
 			break;
-		verdict = qdb_judge_response(response, last->type, last->size, last->body);
+		if (!qdb_take_progress_note(session, last))
+			verdict = qdb_judge_response(response, last->type, last->size, last->body);
 	}
 	if (verdict == QDB_RESPONSE_ACCEPTED || verdict == QDB_RESPONSE_DECLINED)
 		note_wait(session);
 	if ((verdict == QDB_RESPONSE_PENDING || verdict == QDB_RESPONSE_ACCEPTED) &&
 		!qdb_response_fits(session, verdict == QDB_RESPONSE_ACCEPTED))
 		return QDB_RESPONSE_UNFIT;
+	if (verdict == QDB_RESPONSE_ACCEPTED)
+		return qdb_check_response(session);
 	return verdict == QDB_RESPONSE_PENDING && server->read_closed ? QDB_RESPONSE_UNFIT : verdict;
 }
 
@@ -110,6 +115,7 @@ relay_replica(QdbSession *session)
 				return;
 			case QDB_RESPONSE_ACCEPTED:
 				relay_response(session);
+				qdb_update_stand_in(session);
 				break;
 			case QDB_RESPONSE_DECLINED:
 				qdb_note_declined(session);
@@ -183,15 +189,18 @@ leave_drained_replica(QdbSession *session)
 }
 
 /* Afterward, a session that is away has a link to a replica.  Unless it is busy there, it also has its spare. */
-void
-qdb_drive_split(QdbSession *session)
+static void
+drive_links(QdbSession *session)
 {
 	QdbSplit   *split = session->split;
 	QdbLink    *link = &session->link;
 
 	if (split->must_leave)
 		leave_for_memory(session);
-	relay_replica(session);
+	do
+		relay_replica(session);
+	while (qdb_hear_stand_in(session));
+	qdb_drop_late_progress(session);
 	qdb_watch_spare(session);
 	leave_drained_replica(session);
 	if (!qdb_is_away(session))
@@ -207,4 +216,11 @@ qdb_drive_split(QdbSession *session)
 		continue_on_primary(session);
 	else if (split->spare.stage == QDB_LINK_NONE && session->state.status == 'I' && !session->request.open)
 		qdb_close_replica(session);
+}
+
+void
+qdb_drive_split(QdbSession *session)
+{
+	drive_links(session);
+	qdb_update_stand_in(session);
 }

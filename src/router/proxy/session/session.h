@@ -23,6 +23,7 @@
 #include "core/router/feed.h"
 #include "core/router/pool.h"
 #include "core/router/split.h"
+#include "core/router/stand_in.h"
 #include "core/router/standing.h"
 #include "router/proxy/session/socket.h"
 
@@ -110,6 +111,7 @@ typedef struct QdbLink
 	uint8		nonce[16];
 	uint8		cancel_key[8];	/* the backend's PID and secret key */
 	QdbSupply	supply;
+	QdbStandInState stand_in;
 } QdbLink;
 
 typedef struct QdbStatementSet
@@ -376,6 +378,7 @@ typedef struct QdbSplit
 	int64		avoids_until_us;	/* no such link is begun before */
 	QdbCommitEnd floor;			/* as the replica knows it */
 	QdbCommitEnd shown;			/* what replicas have shown, as the primary knows it */
+	bool		has_seed;		/* the backend on the primary keeps it after DISCARD */
 	bool		must_leave;		/* the router needs the memory of that link */
 	bool		has_new_settings;	/* which the replica lacks */
 	QdbResponse response;		/* of the replica, so far */

@@ -38,7 +38,7 @@ has_primary(const QdbSession *session)
 	const QdbLink *link = qdb_is_away(session) ? &session->split->spare : &session->link;
 
 	return link->stage == QDB_LINK_UP && link->epoch == qdb_router_state.state.epoch &&
-		!link->asked && link->socket.in.length == 0;
+		!link->asked && !link->stand_in.has_reloaded && link->socket.in.length == 0;
 }
 
 static bool
@@ -46,7 +46,8 @@ is_tied(const QdbSession *session)
 {
 	const QdbStatements *all = &session->statements;
 
-	return session->state.pins != 0 || all->overflowed || all->bytes > STATEMENT_BYTES || session->client.read_closed;
+	return session->state.pins != 0 || session->split->has_seed || all->overflowed || all->bytes > STATEMENT_BYTES ||
+		session->client.read_closed;
 }
 
 void

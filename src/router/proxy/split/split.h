@@ -31,6 +31,16 @@ extern void qdb_take_reading_note(QdbSession *session, const QdbReading *reading
 /* What a new backend on a replica must find there. */
 extern QdbCommitEnd qdb_position_for_replica(const QdbSession *session);
 
+/* ---- stand_in.c ---- */
+
+/* Called after anything that may have changed what the session has on a replica. */
+extern void qdb_update_stand_in(QdbSession *session);
+extern bool qdb_take_progress_note(QdbSession *session, const QdbMessage *message);
+extern QdbResponseVerdict qdb_check_response(QdbSession *session);
+extern void qdb_take_recall_note(QdbSession *session, const QdbRecall *recall);
+extern bool qdb_hear_stand_in(QdbSession *session);
+extern void qdb_drop_late_progress(QdbSession *session);
+
 /* ---- offers.c ---- */
 
 /* Chooses the link for the request with which the client's input begins. */

@@ -47,7 +47,7 @@ qdb_end_split(QdbSession *session)
 static void
 exchange_links(QdbSession *session)
 {
-	static const QdbTurn rest = {.kind = QDB_TURN_REST};
+	static const QdbNote rest = {.kind = QDB_NOTE_TURN,.turn.kind = QDB_TURN_REST};
 	QdbLink    *link = &session->link;
 	QdbLink    *spare = &session->split->spare;
 	QdbLink		next;
@@ -56,7 +56,7 @@ exchange_links(QdbSession *session)
 		qdb_close_link(session);
 	else if (!link->rests)
 	{
-		qdb_supply_turn(link, &rest);
+		qdb_supply_note(link, &rest);
 		qdb_socket_flush(&link->socket);
 		link->rests = true;
 	}
@@ -126,8 +126,9 @@ qdb_use_replica(QdbSession *session)
 }
 
 /*
- * A backend that rests sends something only before it exits.  If the one on the primary says why, the session ends
- * with it, as after pg_terminate_backend().  Otherwise the session moves as if it had been idle.
+ * Apart from the notes of stand_in.c, a backend that rests sends something only before it exits.  If the one on the
+ * primary says why, the session ends with it, as after pg_terminate_backend().  Otherwise the session moves as if it
+ * had been idle.
  */
 void
 qdb_watch_spare(QdbSession *session)
@@ -213,7 +214,7 @@ qdb_give_turn(QdbSession *session)
 	else
 		update_primary(session, &turn);
 	turn.lacks_statements = link->rests && qdb_resume_supply(session);
-	qdb_supply_turn(link, &turn);
+	qdb_supply_note(link, &(QdbNote) {.kind = QDB_NOTE_TURN,.turn = turn});
 	link->rests = false;
 }
 

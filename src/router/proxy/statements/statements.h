@@ -80,7 +80,7 @@ extern void qdb_end_supply(QdbLink *link);
 
 /* Called when a backend that has rested gets its turn.  Returns true if it may lack named statements. */
 extern bool qdb_resume_supply(QdbSession *session);
-extern void qdb_supply_turn(QdbLink *link, const QdbTurn *turn);
+extern void qdb_supply_note(QdbLink *link, const QdbNote *note);
 extern void qdb_supply_cancel(QdbLink *link);
 
 #endif							/* QDB_ROUTER_PROXY_STATEMENTS_STATEMENTS_H */

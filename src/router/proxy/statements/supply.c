@@ -342,17 +342,16 @@ qdb_resume_supply(QdbSession *session)
 
 /* The other backend may have replaced the unnamed statement, so the Close of a RESUME drops that. */
 void
-qdb_supply_turn(QdbLink *link, const QdbTurn *turn)
+qdb_supply_note(QdbLink *link, const QdbNote *note)
 {
 	static const char unnamed[] = "S";
-	QdbNote		note = {.kind = QDB_NOTE_TURN,.turn = *turn};
 	QdbBuffer	message = {0};
 
-	if (turn->kind == QDB_TURN_RESUME)
+	if (note->kind == QDB_NOTE_TURN && note->turn.kind == QDB_TURN_RESUME)
 		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, unnamed, sizeof(unnamed));
 	else
 		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, no_portal, sizeof(no_portal));
-	qdb_buffer_add_note(&message, &note);
+	qdb_buffer_add_note(&message, note);
 	qdb_buffer_drop(&message, QDB_HEADER_BYTES);
 	add_item_bytes(link, QDB_MSG_COPY_DATA, QDB_SUPPLY_TURN, (QdbBytes) {NULL, 0}, qdb_buffer_bytes(&message));
 	qdb_buffer_clear(&message);

@@ -1,0 +1,104 @@
+# A block on a replica survives what the primary does without a command, and gets the grace period of a switchover.
+use strict;
+use warnings;
+use IPC::Run;
+use QuantaAuto;
+use QuantaCluster;
+use QuantaSession qw(query);
+use Test::More;
+
+my $c = QuantaCluster->new_cluster(n => 3,
+	conf => "autovacuum = off\nhot_standby_feedback = on\nwal_level = logical\nquantadb.switchover_grace = 20s\n"
+	  . "quantadb.router_timeout = 2min",
+	conf_of => sub { $_[0] == 3 ? 'quantadb.priority = 0' : '' });
+$c->await_routers;
+$c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE orders (x int); CREATE TABLE copied (x int PRIMARY KEY)');
+my $app = QuantaAuto->new($c, 3);
+my $marks = 0;
+
+sub begin_there
+{
+	my ($session, $sql) = @_;
+	$marks++;
+	return $session->on_replica("m$marks", query('BEGIN'), query("$sql --m$marks"));
+}
+
+sub waiters { my ($n, $what) = @_; return $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', $n, $what) }
+
+$app->on_replica('zone', query('TABLE t --zone'));
+$c->sql(1, $_) for q{ALTER SYSTEM SET TimeZone = 'Asia/Tokyo'}, 'SELECT pg_reload_conf()';
+$c->becomes(sub { $app->sql(q{SELECT 'epoch'::timestamptz}) }, '1970-01-01 09:00:00+09',
+	'a reload of the primary reaches a session that only reads');
+
+my $idle = QuantaAuto->new($c, 1);
+$idle->sql(q{SET idle_in_transaction_session_timeout = '20s'});
+begin_there($idle, 'TABLE t');
+my ($replica) = grep { $c->sql($_, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'") } 2, 3;
+my $admin = QuantaSession->new($c, 1);
+$admin->put(query('TRUNCATE t'));
+waiters(1, 'TRUNCATE waits for a block');
+$c->stop($replica);
+waiters(1, 'also when that has lost its replica');
+$c->start($replica);
+$c->wait_complete;
+$c->await_routers;
+$app = QuantaAuto->new($c, 3);
+is($idle->answer, 'FATAL:25P03 closed', 'its timeout ends it all the same');
+is($admin->answer, 'C:TRUNCATE TABLE Z:I', 'and then the table is truncated');
+
+# An apply worker takes its lock without a command.
+my $publisher = QuantaCluster->new_cluster(n => 1, conf => 'wal_level = logical');
+$publisher->sql(1, 'CREATE TABLE copied (x int PRIMARY KEY); CREATE PUBLICATION p FOR TABLE copied');
+$publisher->sql(1, 'INSERT INTO copied VALUES (1)');
+my $conninfo = $publisher->conninfo(1) =~ s/'/''/gr;
+$c->sql(1, "CREATE SUBSCRIPTION s CONNECTION '$conninfo' PUBLICATION p");
+$c->sql_becomes(1, 'SELECT srsubstate FROM pg_subscription_rel', 'r', 'a subscription has its table');
+my $locks = q{SELECT count(*) FROM pg_locks WHERE relation = 'copied'::regclass AND mode = 'AccessShareLock'};
+my $before = QuantaAuto->counts($c, 3)->{replica_read};
+my %held;
+$c->wait_for(
+	sub {
+		$app->sql('BEGIN; TABLE copied');
+		$held{ $admin->sql($locks) }++;
+		$app->sql('COMMIT');
+		return QuantaAuto->counts($c, 3)->{replica_read} - $before >= 5;
+	},
+	90, 'replicas answer');
+is(join(',', keys %held), 1, 'in its database, a block has its lock on the primary from its first response');
+begin_there($app, 'TABLE copied');
+$publisher->sql(1, 'TRUNCATE copied');
+waiters(1, 'the worker waits for it');
+is($app->ask('TABLE copied FOR UPDATE') . $app->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I', 'and the block continues');
+$c->sql(1, 'DROP SUBSCRIPTION s');
+
+# A router that hangs cannot answer a recall.
+my $router = $c->sql(3, 'SELECT pid FROM quantadb_router');
+$app->on_replica('hangs', query('TABLE t --hangs')) for 1, 2;
+kill 'STOP', $router;
+is($admin->ask('ALTER TABLE t ADD y int'), 'C:ALTER TABLE Z:I', 'a migration does not depend on a router');
+kill 'CONT', $router;
+undef $admin;
+
+# A replay would fail, because the count changes.
+my %commands = (2 => q{SELECT quantadb_promote('n2')}, 1 => q{SELECT quantadb_drain('n2')});
+for my $next (2, 1)
+{
+	my $old = 3 - $next;
+	$c->wait_complete;
+	begin_there($app, 'SELECT count(*) FROM orders');
+	$c->sql($old, 'INSERT INTO orders VALUES (0)');
+	my $operator = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', $c->conninfo($old), '-c', $commands{$next} ],
+		'>&', \my $said);
+	my $probe = QuantaSession->new($c, 3);
+	my $pid = $probe->sql('SELECT pg_backend_pid()');
+	$probe->put((query('SELECT pg_sleep(0.05)')) x 2000);
+	$c->wait_for(sub { $c->sql($old, "SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE pid = $pid") eq 't' },
+		90, 'new transactions wait');
+	is($app->ask('INSERT INTO orders VALUES (1)') . $app->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I',
+		"$commands{$next} waits for a block on a replica");
+	close $probe->{socket};
+	ok($operator->finish, 'and then succeeds') or diag $said;
+	is($c->await_primary, $next, "n$next is the primary");
+}
+is($c->sql(1, 'SELECT count(*), sum(x) FROM orders'), '4|2', 'each row is stored once');
+done_testing();
