@@ -90,8 +90,12 @@ admin_waits_for($pid, 'REINDEX waits for the lock on an index');
 $app->sql('COMMIT');
 is($admin->answer, 'C:REINDEX Z:I', 'until the block ends on its replica');
 
-begin_there('SELECT count(*) FROM jobs');
+# The first block ends on the replica without a request.
+begin_there('TABLE t');
 $c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction', 'a block shows by itself');
+$app->sql($_) for 'SHOW port', 'COMMIT';
+begin_there('SELECT count(*) FROM jobs');
+$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction', 'and so does the next');
 $admin->sql('VACUUM jobs');
 cmp_ok($admin->sql(q{SELECT pg_relation_size('jobs')}), '>', 0, 'so VACUUM does not truncate its table');
 $app->sql('COMMIT');

@@ -8,7 +8,7 @@ use QuantaSession qw(query);
 use Test::More;
 
 my $c = QuantaCluster->new_cluster(n => 3,
-	conf => "autovacuum = off\nhot_standby_feedback = on\nwal_level = logical\nquantadb.switchover_grace = 20s\n"
+	conf => "autovacuum = off\nhot_standby_feedback = on\nwal_level = logical\nquantadb.switchover_grace = 5s\n"
 	  . "quantadb.router_timeout = 2min",
 	conf_of => sub { $_[0] == 3 ? 'quantadb.priority = 0' : '' });
 $c->await_routers;
@@ -71,12 +71,31 @@ waiters(1, 'the worker waits for it');
 is($app->ask('TABLE copied FOR UPDATE') . $app->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I', 'and the block continues');
 $c->sql(1, 'DROP SUBSCRIPTION s');
 
-# A router that hangs cannot answer a recall.
-my $router = $c->sql(3, 'SELECT pid FROM quantadb_router');
-$app->on_replica('hangs', query('TABLE t --hangs')) for 1, 2;
-kill 'STOP', $router;
-is($admin->ask('ALTER TABLE t ADD y int'), 'C:ALTER TABLE Z:I', 'a migration does not depend on a router');
-kill 'CONT', $router;
+# A backend that is stopped holds no stand-in, and answers no recall.
+$c->sql(1, 'CREATE TABLE jobs AS SELECT generate_series(1, 20000) AS x; DELETE FROM jobs');
+
+sub overtake
+{
+	my ($sql, $command) = @_;
+	my $s = QuantaAuto->new($c, 3);
+	my $pid = unpack('N', $s->{key});
+	$s->on_replica('ready', query('SELECT 1 --ready'));
+	QuantaCluster::halt($pid);
+	$s->sql("BEGIN; $sql");
+	$admin->sql($command);
+	kill 'CONT', $pid;
+	return $s;
+}
+
+my $s = overtake('TABLE jobs', 'VACUUM jobs');
+is($admin->sql(q{SELECT pg_relation_size('jobs')}), 0, 'VACUUM truncates a table before the stand-in exists');
+is($s->ask('INSERT INTO jobs VALUES (1)') . $s->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'which fails no block');
+$s = overtake('TABLE t', 'ALTER TABLE t ADD y int');
+is($s->ask('SAVEPOINT a') . $s->ask('INSERT INTO jobs VALUES (2)'), 'C:SAVEPOINT Z:TE:40001 Z:E',
+	'a migration gives up on a session that hangs, whose block then cannot continue');
+is($s->ask('ROLLBACK TO a') . $s->ask('INSERT INTO jobs VALUES (2)'), 'C:ROLLBACK Z:TE:40001 Z:E', 'in any way');
+is($s->ask('ROLLBACK') . $s->sql('TABLE jobs'), 'C:ROLLBACK Z:I1', 'and stores nothing');
+undef $s;
 undef $admin;
 
 # A replay would fail, because the count changes.

@@ -98,12 +98,21 @@ start_timer(void)
 		enable_timeout_after(timeout, FIRST_MS);
 }
 
+/* A block can also end between requests, when it moves to the primary. */
+static void
+on_transaction(XactEvent event, void *arg)
+{
+	has_reported = false;
+}
+
 void
 qdb_watch_progress(void)
 {
 	qdb_router_follows = qdb_router_follows && qdb_handle_interrupts(on_interrupt);
-	if (qdb_router_follows)
-		timeout = RegisterTimeout(USER_TIMEOUT, on_timeout);
+	if (!qdb_router_follows)
+		return;
+	timeout = RegisterTimeout(USER_TIMEOUT, on_timeout);
+	RegisterXactCallback(on_transaction, NULL);
 }
 
 static void
@@ -146,7 +155,6 @@ qdb_finish_progress(char status)
 		return relations;
 	nnamed = 0;
 	nreported = -1;
-	has_reported = has_reported && status == 'T';
 	if (status == 'T' && !has_reported)
 		start_timer();
 	else if (get_timeout_active(timeout))

@@ -219,9 +219,13 @@ begin_block(const QdbReading *reading)
 	block_access = reading->access;
 }
 
+/* Later queries may not be reported, so the text of this one must not pass for that of the last. */
 static void
 end_request(void)
 {
+	if (snapshot == InvalidSnapshot)
+		return;
+	pgstat_report_activity(STATE_RUNNING, "");
 	UnregisterSnapshotFromOwner(snapshot, TopTransactionResourceOwner);
 	snapshot = InvalidSnapshot;
 	running_since_us = 0;
