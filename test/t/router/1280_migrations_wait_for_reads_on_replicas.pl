@@ -11,7 +11,7 @@ $c->await_routers(1);
 $c->sql(1, <<'SQL');
 CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE other AS SELECT 2 AS x; CREATE TABLE doomed AS SELECT 3 AS x;
 CREATE INDEX t_x ON t (x); CREATE TABLE parts (x int) PARTITION BY LIST (x);
-CREATE TABLE jobs AS SELECT generate_series(1, 20000) AS x; DELETE FROM jobs;
+CREATE TABLE jobs (x int);
 SQL
 my $app = QuantaAuto->new($c, 1);
 my $pid = unpack('N', $app->{key});
@@ -89,6 +89,8 @@ $admin->put(query('REINDEX INDEX t_x'));
 admin_waits_for($pid, 'REINDEX waits for the lock on an index');
 $app->sql('COMMIT');
 is($admin->answer, 'C:REINDEX Z:I', 'until the block ends on its replica');
+
+$admin->sql('BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK');
 
 # The first block ends on the replica without a request.
 begin_there('TABLE t');

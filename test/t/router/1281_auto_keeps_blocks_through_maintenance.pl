@@ -72,7 +72,7 @@ is($app->ask('TABLE copied FOR UPDATE') . $app->ask('COMMIT'), 'T D:1 C:SELECT 1
 $c->sql(1, 'DROP SUBSCRIPTION s');
 
 # A backend that is stopped holds no stand-in, and answers no recall.
-$c->sql(1, 'CREATE TABLE jobs AS SELECT generate_series(1, 20000) AS x; DELETE FROM jobs');
+$admin->sql($_) for 'CREATE TABLE jobs (x int)', 'BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK';
 
 sub overtake
 {

@@ -216,7 +216,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	if (event != XACT_EVENT_PRE_COMMIT || !IsBackgroundWorker || is_counted_worker || !IsLogicalWorker() ||
+	if (event != XACT_EVENT_PRE_COMMIT || is_counted_worker || !IsLogicalWorker() ||
 		!OidIsValid(MyDatabaseId) || proc_exit_inprogress)
 		return;
 	is_counted_worker = true;
