@@ -91,8 +91,9 @@ $near->sql('VACUUM t');
 is($near->sql(q{SELECT reltuples FROM pg_class WHERE relname = 't'}), 6, 'a session sees the estimates of its VACUUM');
 
 $reader->on_replica('passed', query('BEGIN'), query('TABLE t --passed'));
-$other->sql('TRUNCATE t');
-is($reader->ask('COMMIT'), 'C:COMMIT Z:I', 'a block that has only read commits, although replay waits for it');
+$other->put(query('TRUNCATE t'));
+$c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 1, 'TRUNCATE waits for a block on a replica');
+is($reader->ask('COMMIT') . $other->answer, 'C:COMMIT Z:IC:TRUNCATE TABLE Z:I', 'until that commits');
 is($reader->sql('SELECT count(*) FROM t'), 0, 'and the next read sees the change');
 
 # A session that asks for a position that does not exist gets the primary's error, and not a replica's.
