@@ -305,6 +305,20 @@ qdb_channel_receive(QdbChannel *channel, QdbFrame *frame)
 	return true;
 }
 
+int
+qdb_channel_next_type(QdbChannel *channel)
+{
+	QdbFrameHeader header;
+	const char *why;
+
+	if (!read_input(channel))
+		return channel->state == QDB_CHANNEL_UP ? QDB_NO_FRAME : QDB_UNKNOWN_FRAME;
+	if (channel->header_used > 0 || channel->input_end - channel->input_start < QDB_FRAME_HEADER_SIZE ||
+		!qdb_frame_decode_header(channel->input + channel->input_start, &header, &why))
+		return QDB_UNKNOWN_FRAME;
+	return header.type;
+}
+
 static bool
 make_room(QdbChannel *channel, size_t need)
 {

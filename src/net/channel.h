@@ -103,6 +103,12 @@ extern void qdb_channel_set_send_buffer(QdbChannel *channel, size_t bytes);
 
 /* The next complete frame that has arrived; false: none (or failed). */
 extern bool qdb_channel_receive(QdbChannel *channel, QdbFrame *frame);
+
+/* The type of that frame, which stays in the channel.  It is unknown after a failure or a part of a frame. */
+#define QDB_NO_FRAME		(-1)
+#define QDB_UNKNOWN_FRAME	(-2)
+extern int	qdb_channel_next_type(QdbChannel *channel);
+
 extern uint64_t qdb_channel_bytes_sent(const QdbChannel *channel);
 extern uint64_t qdb_channel_bytes_received(const QdbChannel *channel);
 

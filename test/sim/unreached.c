@@ -3,7 +3,7 @@
  * unreached.c
  *		Functions that the coordinator names, and that no schedule calls.
  *
- * There are no certificates, and no restart lowers a limit.
+ * There are no certificates, no restart lowers a limit, and every wait of a coordinator ends with a whole turn.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,6 +27,7 @@ UNREACHED(qdb_authority_hash)
 UNREACHED(qdb_certificate_from_pem)
 UNREACHED(qdb_certificate_names)
 UNREACHED(qdb_certificate_to_pem)
+UNREACHED(qdb_channel_next_type)
 UNREACHED(qdb_company_certificates)
 UNREACHED(qdb_keys_error)
 UNREACHED(qdb_load_certificate)

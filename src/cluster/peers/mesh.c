@@ -318,6 +318,42 @@ dispatch(QdbPeer *peer, const QdbFrame *frame)
 		handlers->frames[frame->type] (peer, frame);
 }
 
+static bool
+is_about_reads(int type)
+{
+	return type == QDB_FRAME_READ_REQUEST || type == QDB_FRAME_READ_ANSWER;
+}
+
+static void
+take_frame(QdbPeer *peer, const QdbFrame *frame)
+{
+	peer->longest_gap_us = qdb_longest_gap(peer->longest_gap_us, qdb_co.now_us - peer->heard_us);
+	peer->heard_us = qdb_co.now_us;
+	if (frame->type != QDB_FRAME_HEARTBEAT && frame->type != QDB_FRAME_RAFT && frame->type != QDB_FRAME_HOT_PAGES &&
+		frame->type != QDB_FRAME_PROBLEMS && !is_about_reads(frame->type))
+		qdb_note_activity();
+	dispatch(peer, frame);
+}
+
+/* Called between turns.  Returns false if the socket has anything but the frames of strict reads, which is left there. */
+bool
+qdb_mesh_take_reads(int fd)
+{
+	QdbPeer    *peer = peers;
+	QdbFrame	frame;
+	int			type;
+
+	while (peer->member == 0 || peer->in == NULL || qdb_channel_fd(peer->in) != fd)
+	{
+		if (++peer == peers + QDB_MAX_MEMBERS)
+			return false;
+	}
+	qdb_channel_drive(peer->in);
+	while (is_about_reads(type = qdb_channel_next_type(peer->in)) && qdb_channel_receive(peer->in, &frame))
+		take_frame(peer, &frame);
+	return type == QDB_NO_FRAME;
+}
+
 static void
 drive_in(QdbPeer *peer)
 {
@@ -328,14 +364,7 @@ drive_in(QdbPeer *peer)
 	qdb_channel_drive(peer->in);
 	/* A handler may close the channel, hence the check in each round. */
 	while (peer->in != NULL && qdb_channel_receive(peer->in, &frame))
-	{
-		peer->longest_gap_us = qdb_longest_gap(peer->longest_gap_us, qdb_co.now_us - peer->heard_us);
-		peer->heard_us = qdb_co.now_us;
-		if (frame.type != QDB_FRAME_HEARTBEAT && frame.type != QDB_FRAME_RAFT && frame.type != QDB_FRAME_HOT_PAGES &&
-			frame.type != QDB_FRAME_PROBLEMS && frame.type != QDB_FRAME_EVENTS)
-			qdb_note_activity();
-		dispatch(peer, &frame);
-	}
+		take_frame(peer, &frame);
 	if (peer->in != NULL && qdb_channel_state(peer->in) == QDB_CHANNEL_FAILED)
 		close_channel(&peer->in);
 }

@@ -177,6 +177,7 @@ extern void qdb_mesh_expect(const QdbMember *member);
 
 /* Accepts, connects, reads and dispatches. */
 extern void qdb_mesh_turn(void);
+extern bool qdb_mesh_take_reads(int fd);
 
 /* NULL: unknown. */
 extern QdbPeer *qdb_mesh_peer(uint64 member);

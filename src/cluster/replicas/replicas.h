@@ -14,6 +14,8 @@
 
 /* ---- reads.c ---- */
 extern void qdb_reads_turn(void);
+extern bool qdb_has_new_reads(void);
+extern void qdb_ask_for_reads(void);
 extern void qdb_receive_read_request(QdbPeer *peer, const QdbFrame *frame);
 extern void qdb_receive_read_answer(QdbPeer *peer, const QdbFrame *frame);
 
