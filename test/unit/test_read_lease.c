@@ -5,6 +5,9 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <stdio.h>
+#include <string.h>
+
 #include "core/election/read_lease.h"
 #include "core/wire/peer.h"
 #include "fixture.h"

@@ -4,8 +4,8 @@
  *		Decide for how long a replica may reuse the primary's answer to a strict read.
  *
  * A lease makes commits wait for a member that the quorum does not need.  So each member pays for the delays that it
- * causes, with time in which it gets no lease.  Short delays then take at most a tenth of the time, and long ones a
- * hundredth.
+ * causes, with time in which it gets no lease.  Delays of up to 1 ms then take at most a tenth of the time, and those of
+ * 10 ms a hundredth.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,10 +13,9 @@
 
 #include "core/rules.h"
 
-#define SHORT_DELAY_US		2000
+#define SHORT_DELAY_US		1000
 #define SHORT_DELAY_PRICE	10
-#define LONG_DELAY_PRICE	100
-#define CREDIT_US			(SHORT_DELAY_US * SHORT_DELAY_PRICE)
+#define CREDIT_US			20000
 
 /* The replica counts less than the primary, because two clocks do not run alike. */
 #define COUNTED_US			(QDB_READ_LEASE_US * 9 / 10)
@@ -70,7 +69,7 @@ end_lease(QdbReadLease *lease, int64_t held_since_us, int64_t now_us)
 	int64_t		delay_us = later((lease->until_us < now_us ? lease->until_us : now_us) - held_since_us, 0);
 
 	lease->paid_us = later(lease->paid_us, now_us) +
-		delay_us * (delay_us <= SHORT_DELAY_US ? SHORT_DELAY_PRICE : LONG_DELAY_PRICE);
+		delay_us * SHORT_DELAY_PRICE * later(delay_us, SHORT_DELAY_US) / SHORT_DELAY_US;
 	lease->until_us = 0;
 }
 
