@@ -18,6 +18,7 @@
 #include "access/xact.h"
 #include "catalog/pg_class.h"
 #include "commands/prepare.h"
+#include "common/string.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -132,6 +133,16 @@ accept_name(const char *name)
 		accepted = hash_create("quantadb supplied statements", 32, &control, HASH_ELEM | HASH_STRINGS);
 	(void) hash_search(accepted, name, HASH_ENTER, &found);
 	return !found;
+}
+
+/* Both backends of the route auto are sent a statement again after the other has used it.  Only ASCII needs no conversion. */
+static bool
+is_repeated(const SupplyItem *item)
+{
+	QdbBytes	body = item->body;
+	const char *name = item->kind == QDB_SUPPLY_PARSE ? qdb_take_string(&body) : NULL;
+
+	return name != NULL && pg_is_ascii(name) && is_accepted(name);
 }
 
 /* Returns true if the statement is an EXECUTE, which is not analyzed again.  A login trigger may have used the name. */
@@ -319,7 +330,7 @@ receive_after_close(void)
 		MemoryContextSwitchTo(work.outer);
 		on_turn(item.body);
 	}
-	else if (item.kind != 0 && incomplete && accept_statement(&item))
+	else if (item.kind != 0 && incomplete && !is_repeated(&item) && accept_statement(&item))
 		ask_router("");
 	end_work(work);
 	return item.kind != 0;

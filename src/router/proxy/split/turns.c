@@ -185,10 +185,11 @@ update_primary(QdbSession *session, QdbTurn *turn)
 	if (turn->kind != QDB_TURN_RESUME)
 		return;
 	turn->status = session->state.status;
+	if (turn->status == 'I')
+		return;
 	if (reading->length > 0 && qdb_note_decode(reading->data, reading->length, &note))
 		turn->reading = note.reading;
-	if (turn->status != 'I')
-		qdb_count_routed(QDB_ROUTER_HANDOVERS);
+	qdb_count_routed(QDB_ROUTER_HANDOVERS);
 }
 
 /* Replay may be waiting for the very block that a request ends. */
@@ -213,7 +214,7 @@ qdb_give_turn(QdbSession *session)
 		update_replica(session, &turn);
 	else
 		update_primary(session, &turn);
-	turn.lacks_statements = link->rests && qdb_resume_supply(session);
+	turn.lacks_statements = link->rests && qdb_resume_supply(session, turn.drops_statements);
 	qdb_supply_note(link, &(QdbNote) {.kind = QDB_NOTE_TURN,.turn = turn});
 	link->rests = false;
 }

@@ -79,7 +79,7 @@ extern bool qdb_withholds_eof(const QdbSession *session);
 extern void qdb_end_supply(QdbLink *link);
 
 /* Called when a backend that has rested gets its turn.  Returns true if it may lack named statements. */
-extern bool qdb_resume_supply(QdbSession *session);
+extern bool qdb_resume_supply(QdbSession *session, bool drops);
 extern void qdb_supply_note(QdbLink *link, const QdbNote *note);
 extern void qdb_supply_cancel(QdbLink *link);
 

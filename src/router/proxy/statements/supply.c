@@ -25,15 +25,21 @@
 static const char no_portal[] = "P\001quantadb supplies a statement";
 
 static void
-begin_round(QdbSession *session)
+continue_round(QdbSession *session)
 {
 	QdbSupply  *supply = &session->link.supply;
 
-	supply->round = ++session->statements.rounds;
 	supply->has_all = false;
 
 	/* After an overflow we no longer know whether the client has replaced the unnamed statement. */
 	supply->has_unnamed &= session->statements.overflowed;
+}
+
+static void
+begin_round(QdbSession *session)
+{
+	session->link.supply.round = ++session->statements.rounds;
+	continue_round(session);
 }
 
 static bool
@@ -328,15 +334,19 @@ qdb_end_supply(QdbLink *link)
 
 /* ---- turns ---- */
 
+/* Unless the backend drops its statements, it still has those of its last round. */
 bool
-qdb_resume_supply(QdbSession *session)
+qdb_resume_supply(QdbSession *session, bool drops)
 {
 	QdbStatements *all = &session->statements;
 	QdbSupply  *supply = &session->link.supply;
 
 	supply->newest = all->bequeathed = all->serial;
 	supply->incomplete = all->known.nnamed > 0;
-	begin_round(session);
+	if (drops || supply->round == 0)
+		begin_round(session);
+	else
+		continue_round(session);
 	return supply->incomplete;
 }
 
