@@ -42,6 +42,8 @@ only_reads_are_offered(void)
 {
 	CHECK(offers("/* c */ SELECT 1", idle) && offers("(TABLE t)", idle) && offers("begin", idle));
 	CHECK(!offers("UPDATE t SET x = 1", idle) && !offers("SET a.b = 1", in_block));
+	CHECK(offers("SET LOCAL a.b = 1", in_block) && offers("set /* */ local ROLE r", in_block));
+	CHECK(!offers("SET LOCAL a.b = 1", idle) && !offers("SET", in_block));
 	CHECK(!offers(";", idle) && offers(";", in_block) && offers("COMMIT", in_block));
 	CHECK(!query("COMMIT;").looks && query("COMMIT; TABLE t").looks && query("TABLE t").looks);
 	CHECK(!offers("SELECT 1", (QdbSplitFacts) {.status = 'I'}));
@@ -212,6 +214,9 @@ only_listed_functions_run(void)
 	CHECK(qdb_builtin_runs_on_replica("now", 's') && qdb_builtin_runs_on_replica("timestamptz_trunc", 's'));
 	CHECK(qdb_builtin_runs_on_replica("pg_table_is_visible", 's') && !qdb_builtin_runs_on_replica("nowhere", 's'));
 	CHECK(!qdb_builtin_runs_on_replica("pg_backend_pid", 's') && !qdb_builtin_runs_on_replica("xid_age", 's'));
+	CHECK(qdb_builtin_names_setting("show_config_by_name_missing_ok") && !qdb_builtin_names_setting("show_all_settings"));
+	CHECK(qdb_setting_may_be_local("role") && !qdb_setting_may_be_local("session_authorization"));
+	CHECK(qdb_setting_is_always_equal("role") && !qdb_setting_is_always_equal("port"));
 	CHECK(!qdb_builtin_runs_on_replica("nextval_oid", 'v') && !qdb_builtin_runs_on_replica("ts_stat1", 'v'));
 	CHECK(qdb_library_runs_on_replica("$libdir/x", 'i') && qdb_library_runs_on_replica("$libdir/pg_trgm", 's'));
 	CHECK(!qdb_library_runs_on_replica("$libdir/x", 's') && !qdb_library_runs_on_replica("$libdir/pg_trgm", 'v'));

@@ -330,7 +330,7 @@ take_frame(QdbPeer *peer, const QdbFrame *frame)
 	peer->longest_gap_us = qdb_longest_gap(peer->longest_gap_us, qdb_co.now_us - peer->heard_us);
 	peer->heard_us = qdb_co.now_us;
 	if (frame->type != QDB_FRAME_HEARTBEAT && frame->type != QDB_FRAME_RAFT && frame->type != QDB_FRAME_HOT_PAGES &&
-		frame->type != QDB_FRAME_PROBLEMS && !is_about_reads(frame->type))
+		frame->type != QDB_FRAME_PROBLEMS && frame->type != QDB_FRAME_EVENTS && !is_about_reads(frame->type))
 		qdb_note_activity();
 	dispatch(peer, frame);
 }

@@ -66,3 +66,23 @@ qdb_library_runs_on_replica(const char *path, char volatility)
 {
 	return volatility == 'i' || (volatility == 's' && qdb_library_is_listed(path, stable_libraries));
 }
+
+bool
+qdb_builtin_names_setting(const char *symbol)
+{
+	return matches(symbol, "show_config_by_name*") || matches(symbol, "set_config_by_name");
+}
+
+/* These have no default that the primary could pass on. */
+bool
+qdb_setting_is_always_equal(const char *name)
+{
+	return matches(name, "role") || matches(name, "session_authorization") || matches(name, "server_encoding");
+}
+
+/* Any user can set these, and they do not affect how a read waits or what is sent to the client. */
+bool
+qdb_setting_may_be_local(const char *name)
+{
+	return matches(name, "role") || matches(name, "row_security") || matches(name, "search_path");
+}

@@ -269,6 +269,7 @@ typedef struct QdbReading
 	bool		has_queried;
 	QdbBytes	relations;		/* OIDs, in the byte order of the machine; outside
 								 * a block, those that the request has named */
+	QdbBytes	locals;			/* packed by backend/split/locals.c; omitted if empty, as for release 0.5.0 */
 } QdbReading;
 
 typedef enum QdbTurnKind

@@ -46,6 +46,12 @@ ends_block(const char *text)
 		qdb_begins_with(text, "abort");
 }
 
+static bool
+sets_local(const char *text)
+{
+	return qdb_begins_with(text, "set") && qdb_begins_with(qdb_first_word(text + strlen("set")), "local");
+}
+
 /* Returns false if no replica would run it. */
 static bool
 survey_text(QdbSurvey *survey, const char *text)
@@ -57,7 +63,7 @@ survey_text(QdbSurvey *survey, const char *text)
 		survey->reads = true;
 	else if (qdb_opens_block(text))
 		survey->begins = true;
-	else
+	else if (!sets_local(text))
 	{
 		/* A semicolon at the end is common.  Any other one may precede a query. */
 		const char *semicolon = strchr(text, ';');

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/split/split.h"
+#include "router/backend/split/guard.h"
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -62,28 +62,6 @@ static int64 credited_wait_us = 0;	/* likewise */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
 static volatile sig_atomic_t misses_reload = false;
 
-/* This error is routine, so it is logged like a message of level DEBUG1. */
-pg_noreturn static void
-decline(const char *what, const char *name)
-{
-	int			level = qdb_log_level;
-
-	if (level > DEBUG1)
-		qdb_log_level = FATAL;
-	PG_TRY();
-	{
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("leaving a request to the primary because of %s \"%s\"", what, name != NULL ? name : "")));
-	}
-	PG_FINALLY();
-	{
-		qdb_log_level = level;
-	}
-	PG_END_TRY();
-	pg_unreachable();
-}
-
 void
 qdb_exit_reader(void)
 {
@@ -128,7 +106,7 @@ leave_stalled_read(void)
 static void
 leave_lock_wait(void)
 {
-	decline("a wait for a lock in", debug_query_string);
+	qdb_decline("a wait for a lock in", debug_query_string);
 }
 
 /* SAVEPOINT is declined earlier, so this is the beginning of a block with an exception handler. */
@@ -143,6 +121,8 @@ static void
 on_transaction(XactEvent event, void *arg)
 {
 	named_access = QDB_ACCESS_DEFAULT;
+	if (event == XACT_EVENT_PRE_COMMIT)
+		qdb_check_committed_settings();
 }
 
 /* A reload would replace the primary's defaults with those of this server, possibly in the middle of a request. */
@@ -186,6 +166,7 @@ qdb_choose_read_level(void)
 	SetConfigOption("lock_timeout", CppAsString2(LOCK_WAIT_MS), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
+	qdb_renew_guards();
 }
 
 /* Called before a request does any work that the primary would have to repeat.  A strict read is never stale. */
@@ -248,21 +229,21 @@ qdb_check_reader_query(const PlannedStmt *plan)
 	check_server();
 	qdb_note_progress(plan);
 	if (!qdb_is_plain_read(plan) || plan->hasModifyingCTE || plan->rowMarks != NIL)
-		decline("a write or row lock in", debug_query_string);
+		qdb_decline("a write or row lock in", debug_query_string);
 	if (qdb_selects_column(plan, MinCommandIdAttributeNumber) || qdb_selects_column(plan, MaxCommandIdAttributeNumber))
-		decline("a command ID, which is not replicated, in", debug_query_string);
+		qdb_decline("a command ID, which is not replicated, in", debug_query_string);
 	if (expects_long_response(plan))
-		decline("the estimated size of the result of", debug_query_string);
+		qdb_decline("the estimated size of the result of", debug_query_string);
 	if (qdb_ask_distributed(is_in_database))
-		decline("the extension", "citus");
+		qdb_decline("the extension", "citus");
 	if (max_prepared_xacts > 0 && has_two_phase_subscription())
-		decline("a subscription with the option", "two_phase");
+		qdb_decline("a subscription with the option", "two_phase");
 	foreach(cell, plan->rtable)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
 
 		if (entry->rtekind == RTE_RELATION && !is_replicated(entry->relkind))
-			decline("the relation", get_rel_name(entry->relid));
+			qdb_decline("the relation", get_rel_name(entry->relid));
 	}
 }
 
@@ -309,7 +290,7 @@ qdb_check_reader_workers(const PlannedStmt *plan)
 		return;
 	prepare_all_domains();
 	if (calls_user_code)
-		decline("a function in the parallel query", debug_query_string);
+		qdb_decline("a function in the parallel query", debug_query_string);
 }
 
 /* ---- functions ---- */
@@ -328,6 +309,11 @@ is_allowed_builtin(Oid function, char volatility)
 	builtin = function < FirstNormalObjectId ? function : fmgr_internal_function(symbol);
 	allowed = OidIsValid(builtin) &&
 		qdb_builtin_runs_on_replica(symbol, builtin == function ? volatility : func_volatile(builtin));
+	if (qdb_builtin_names_setting(symbol))
+	{
+		allowed = qdb_begin_guarding();
+		calls_user_code = true; /* parallel workers have no guards */
+	}
 	pfree(symbol);
 	return allowed;
 }
@@ -354,7 +340,7 @@ qdb_check_reader_function(Oid function)
 {
 	check_server();
 	if (!is_allowed_function(function))
-		decline("the function", get_func_name(function));
+		qdb_decline("the function", get_func_name(function));
 }
 
 /* ---- transaction blocks ---- */
@@ -374,7 +360,7 @@ take_access_mode(const PlannedStmt *original)
 		if (strcmp(option->defname, "transaction_isolation") == 0)
 			continue;
 		if (strcmp(option->defname, "transaction_read_only") != 0 || FirstSnapshotSet)
-			decline("the option", option->defname);
+			qdb_decline("the option", option->defname);
 		named_access = intVal(&castNode(A_Const, option->arg)->val) ? QDB_ACCESS_READ_ONLY : QDB_ACCESS_READ_WRITE;
 		command->options = foreach_delete_current(command->options, cell);
 	}
@@ -387,8 +373,8 @@ qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
 	Node	   *node = pstmt->utilityStmt;
 
 	has_run_command = true;
-	if (!top_level || (qdb_statement_traits(node) & QDB_ON_REPLICA) == 0)
-		decline("the command", CreateCommandName(node));
+	if ((!top_level || (qdb_statement_traits(node) & QDB_ON_REPLICA) == 0) && !qdb_is_allowed_set(node))
+		qdb_decline("the command", CreateCommandName(node));
 	return IsA(node, TransactionStmt) && ((TransactionStmt *) node)->options != NIL ? take_access_mode(pstmt) : pstmt;
 }
 
@@ -399,7 +385,7 @@ describe_block(QdbReading *reading)
 	StringInfoData relations;
 	ListCell   *cell;
 
-	if (XactIsoLevel != XACT_READ_COMMITTED || qdb_has_open_cursor())
+	if (XactIsoLevel != XACT_READ_COMMITTED || qdb_has_open_cursor() || !qdb_pack_locals(&reading->locals))
 		return false;
 	initStringInfo(&relations);
 	foreach(cell, qdb_list_locked_relations())
@@ -452,6 +438,6 @@ qdb_report_reading(char status, TimeLineID timeline)
 		qdb_yield_while_idle(reading->position.lsn);
 	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
 	reading->start = GetCurrentTransactionStartTimestamp();
-	if (reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))
+	if (!qdb_has_defined_settings() && reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))
 		qdb_put_note(NULL, &note);
 }

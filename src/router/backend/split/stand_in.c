@@ -11,7 +11,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "router/backend/split/split.h"
+#include "router/backend/split/guard.h"
 
 #include "access/relation.h"
 #include "access/xact.h"
@@ -31,6 +31,7 @@
 #include "base/router_pool.h"
 
 #define CHANGED "Another transaction has locked a table exclusively after this one had read it on a replica."
+#define INVALID "A setting that the transaction had changed on a replica, such as its role, is no longer valid."
 
 bool		qdb_router_follows = false;
 
@@ -358,7 +359,13 @@ continue_block(const QdbReading *reading)
 	if (!follow_block(reading))
 		note_missing_locks(reading);
 	end_request();
-	if (reading->has_queried)
+	if (!qdb_restore_locals(reading->locals))
+	{
+		qdb_forbid_replay(INVALID);
+		qdb_publish_reason(QDB_REASON_LOST, INVALID);
+		qdb_transaction_lost = true;
+	}
+	else if (reading->has_queried)
 		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
 }
 

@@ -16,6 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "router/backend/state/custom.h"
 #include "router/backend/state/defaults.h"
 
 #include "catalog/pg_authid.h"
@@ -166,6 +167,7 @@ qdb_pack_settings(StringInfo packed)
 		appendStringInfo(packed, "%c%u\n", QDB_EXTRA_ROLE, qdb_default_role());
 	qdb_pack_libraries(packed);
 	qdb_pack_primary_defaults(packed);
+	qdb_pack_custom_names(packed);
 	qdb_pack_sequence_names(packed);
 	qdb_pack_unlogged_use(packed);
 	qdb_pack_login_statements(packed);
@@ -443,6 +445,8 @@ unpack_extras(QdbBytes packed, List **defaults)
 			qdb_drop_login_statement(atoi(line + 1));
 		else if (line[0] == QDB_EXTRA_DEFAULT)
 			add_primary_default(defaults, line + 1);
+		else if (line[0] == QDB_EXTRA_CUSTOM)
+			qdb_unpack_custom_names(line + 1);
 		else if (line[0] == QDB_EXTRA_ROLE)
 			role = atooid(line + 1);
 	}
@@ -471,6 +475,7 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 	if (!qdb_remove_seal("settings", &packed))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
 	qdb_forget_unlogged_use();
+	qdb_forget_custom_names();
 	default_role = unpack_extras(packed, &defaults);
 	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{

@@ -20,6 +20,7 @@ extern void qdb_pin_long_statement(void);
 extern void qdb_track_close(void);
 extern void qdb_track_function(Oid function);
 extern void qdb_track_set_clause(Oid function);
+extern bool qdb_may_have_changed_settings(void);
 extern void qdb_track_before_commit(void);
 extern void qdb_track_after_transaction(bool committed);
 extern void qdb_put_state_in_receipt(StringInfo answer);
@@ -30,6 +31,7 @@ typedef enum QdbExtraKind
 {
 	QDB_EXTRA_LIBRARY = 'L',
 	QDB_EXTRA_DEFAULT = 'P',	/* from the primary's configuration; see defaults.c */
+	QDB_EXTRA_CUSTOM = 'N',		/* the primary's custom settings; see custom.c */
 	QDB_EXTRA_ROLE = 'R',		/* the role that RESET ROLE returns to */
 	QDB_EXTRA_DRAWN = 'C',		/* a sequence that has a value for currval() */
 	QDB_EXTRA_LOST = 'X',		/* one that had it in an earlier backend */

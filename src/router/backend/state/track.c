@@ -139,6 +139,13 @@ qdb_track_set_clause(Oid function)
 	*slot = function;
 }
 
+/* Since the session was last idle. */
+bool
+qdb_may_have_changed_settings(void)
+{
+	return may_have_changed;
+}
+
 static void
 collect_settings(void)
 {

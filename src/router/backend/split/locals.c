@@ -1,0 +1,119 @@
+/*-------------------------------------------------------------------------
+ *
+ * locals.c
+ *		Allow SET LOCAL and set_config(..., true) on a replica, and repeat them if the block continues on the primary.
+ *
+ * Applications pass their user to row security in this way.  A reader has no subtransactions, so between two requests
+ * a changed setting has only its current value.  An entry is three strings: name, value, and "context role named", as
+ * in state/settings.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "router/backend/split/guard.h"
+
+#include "server/session.h"
+
+#include "base/router_pool.h"
+#include "core/router/replica_functions.h"
+
+#define MAX_LOCALS_BYTES	(64 * 1024)
+
+static bool
+may_be_set(struct config_generic *setting)
+{
+	return !qdb_is_guarded(setting) &&
+		((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 || qdb_setting_may_be_local(setting->name));
+}
+
+/* Only a primary of this release gets guards complete, and an older one would not repeat the change. */
+static bool
+is_allowed_change(struct config_generic *setting)
+{
+	return setting->stack->state == GUC_LOCAL && qdb_begin_guarding() && may_be_set(setting);
+}
+
+bool
+qdb_is_allowed_set(const Node *statement)
+{
+	const VariableSetStmt *set = (const VariableSetStmt *) statement;
+	struct config_generic *setting;
+
+	if (!IsA(statement, VariableSetStmt) || !set->is_local || set->kind == VAR_SET_MULTI || !qdb_begin_guarding())
+		return false;
+	setting = qdb_look_up_setting(set->name);
+	return setting != NULL && may_be_set(setting);
+}
+
+/* The abort undoes the change, which could otherwise outlast a request that fails on the primary. */
+void
+qdb_check_committed_settings(void)
+{
+	int			n;
+	struct config_generic **all;
+
+	if (qdb_in_router_work || !qdb_may_have_changed_settings())
+		return;
+	all = qdb_list_settings(&n);
+	for (int i = 0; i < n; i++)
+	{
+		if (all[i]->stack != NULL && !is_allowed_change(all[i]))
+			qdb_decline("a change of the setting", all[i]->name);
+	}
+}
+
+static Oid
+named_role(const struct config_generic *setting)
+{
+	return strcmp(setting->name, "role") == 0 ? qdb_role_of_extra(setting->extra) : InvalidOid;
+}
+
+/* The client would miss the ParameterStatus message of a reported setting. */
+bool
+qdb_pack_locals(QdbBytes *locals)
+{
+	StringInfoData packed;
+	int			n;
+	struct config_generic **all;
+
+	if (!qdb_may_have_changed_settings())
+		return true;
+	initStringInfo(&packed);
+	all = qdb_list_settings(&n);
+	for (int i = 0; i < n; i++)
+	{
+		const char *value;
+
+		if (all[i]->stack == NULL)
+			continue;
+		if (!is_allowed_change(all[i]) || (all[i]->flags & GUC_REPORT) != 0 || qdb_has_changed_superuser())
+			return false;
+		value = qdb_setting_text(all[i], NULL);
+		appendStringInfo(&packed, "%s%c%s%c%d %u %u%c", all[i]->name, 0, value != NULL ? value : "", 0,
+						 all[i]->scontext, all[i]->srole, named_role(all[i]), 0);
+	}
+	*locals = (QdbBytes) {(const uint8 *) packed.data, packed.len};
+	return packed.len <= MAX_LOCALS_BYTES;
+}
+
+bool
+qdb_restore_locals(QdbBytes locals)
+{
+	const char *name;
+
+	while ((name = qdb_take_string(&locals)) != NULL)
+	{
+		const char *value = qdb_take_string(&locals);
+		const char *rights = qdb_take_string(&locals);
+		int			context;
+		Oid			role;
+		Oid			named;
+
+		/* The router of a cluster link could claim any rights, and its readers change no settings. */
+		if (rights == NULL || sscanf(rights, "%d %u %u", &context, &role, &named) != 3 || qdb_caller_token != 0)
+			elog(ERROR, "invalid local settings received from router");
+		if (set_config_option_ext(name, value, context, PGC_S_SESSION, role, GUC_ACTION_LOCAL, true, LOG, false) <= 0 ||
+			named_role(qdb_find_setting(name)) != named)
+			return false;
+	}
+	return true;
+}
