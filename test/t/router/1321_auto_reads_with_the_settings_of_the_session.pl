@@ -33,6 +33,7 @@ GRANT ALL ON t, log, names TO clerk;
 CREATE FUNCTION tenant() RETURNS text LANGUAGE plpgsql STABLE AS $$BEGIN RETURN current_setting('app.tenant', true); END$$;
 CREATE FUNCTION enter(t text, l bool) RETURNS void LANGUAGE plpgsql AS $$BEGIN t := set_config('app.tenant', t, l); END$$;
 CREATE FUNCTION as_d() RETURNS text LANGUAGE sql STABLE SET app.tenant = 'd' AS 'SELECT string_agg(tenant, $$,$$) FROM t';
+CREATE FUNCTION defines() RETURNS int LANGUAGE sql STABLE SET app.other = 'x' AS 'SELECT 1';
 CREATE FUNCTION alias(text) RETURNS text LANGUAGE internal STABLE STRICT AS 'show_config_by_name';
 ALTER TABLE t ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON t USING (tenant = current_setting('app.tenant', true));
@@ -76,6 +77,11 @@ replica_shows($s, '1|b', 'is made on the primary');
 replica_shows((sessions('fixed', ''))[0], '1|c', 'it has the default of a role');
 replica_shows((sessions('fixed', '-c app.tenant=d'))[0], '1|d', 'and a startup option');
 
+my ($caller) = sessions('app', '');
+$caller->on_replica('first', query('SELECT 1 --first'));
+$caller->sql('SELECT defines()');
+is($caller->sql(q{SELECT current_setting('app.other', true) IS NULL}), 'f', 'what a SET clause has defined stays defined');
+
 $s->on_replica('again', query('BEGIN'), query('SET LOCAL ROLE clerk'), query('SELECT 1 --again'));
 $c->sql(1, 'REVOKE clerk FROM app');
 like($s->ask($write), qr/^E:40001/, 'a block whose role has been revoked does not continue with another');
@@ -89,7 +95,7 @@ my @names = qw(app.tenant APP.Tenant app.region app.other app.node app.only_n1 a
 sub draw_read
 {
 	my $name = $random->pick(@names);
-	return $random->pick(($visible) x 6, 'SELECT tenant() IS NULL, tenant()', 'SELECT as_d()', 'SELECT current_user',
+	return $random->pick(($visible) x 6, 'SELECT tenant() IS NULL, tenant()', 'SELECT as_d()', 'SELECT defines()', 'SELECT current_user',
 		("SELECT current_setting('$name', true) IS NULL, current_setting('$name', true)") x 3,
 		"SELECT current_setting('$name')", "SELECT alias('$name')",
 		q{SELECT string_agg(current_setting(name), ',') FROM names WHERE name <> '} . $random->pick('port', '') . q{'});

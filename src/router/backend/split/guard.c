@@ -119,13 +119,20 @@ has_new_placeholder(void)
 	return false;
 }
 
-/* The request may have read such a setting before it had its guard, and the primary must define it too. */
+/*
+ * The primary must define such a setting too, even if only the SET clause of a function has named it.  The request may
+ * also have read it before it had its guard.
+ */
 bool
 qdb_has_defined_settings(void)
 {
-	if (!is_guarding ||
-		(libraries_size == EstimateLibraryStateSpace() && (!qdb_may_have_changed_settings() || !has_new_placeholder())))
+	bool		has_new_library = is_guarding && libraries_size != EstimateLibraryStateSpace();
+
+	if (!has_new_library && (!qdb_may_have_changed_settings() || !has_new_placeholder()))
 		return false;
-	place_guards();
+	if (is_guarding)
+		place_guards();
+	else
+		(void) qdb_begin_guarding();
 	return true;
 }
