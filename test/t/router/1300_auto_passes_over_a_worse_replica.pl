@@ -12,6 +12,7 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nmax_standb
 $c->await_routers(1, 2);
 $c->sql(1, <<'SQL');
 CREATE EXTENSION pg_trgm; CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE old AS SELECT generate_series(1, 1000) AS x;
+CREATE FUNCTION noted() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'has %', 'run'; END $$; CREATE USER limited;
 SQL
 my $marks = 0;
 
@@ -44,6 +45,29 @@ is($s->put(message('D', "Slazy\0"), sync)->answer . ' ' . $s->ask('SET TRANSACTI
 
 like(read_there($s, q{SELECT repeat('x', 3000000) FROM pg_sleep(0.2)}), qr/ C:SELECT 1 Z:I$/,
 	'a long response that took a while is not produced again');
+
+for my $i (2, 3)
+{
+	my $loaded = $c->sql($i, 'SELECT pg_conf_load_time()');
+	$c->sql($i, 'SELECT pg_reload_conf()');
+	$c->sql_becomes($i, "SELECT pg_conf_load_time() > '$loaded'", 't', "n$i reloads its configuration");
+}
+$s->sql('SELECT noted()');
+is(scalar(grep { $c->log_of($_) =~ /LOG: .*has run/ } $c->all), 1, 'the next query runs on one server');
+
+# Returns true if a replica answers the first read of a new session, just after both have refused another role.
+sub reads_after_refusals
+{
+	$c->sql(1, 'ALTER ROLE limited CONNECTION LIMIT -1');
+	my @limited = map { QuantaSession->new($c, 1, user => 'limited', options => '-c quantadb.route=auto') } 1, 2;
+	$c->sql(1, 'ALTER ROLE limited CONNECTION LIMIT 0');
+	$c->wait_replayed($_, 1) for 2, 3;
+	$_->sql('SELECT 1') for @limited;
+	my $other = QuantaAuto->new($c, 1);
+	$other->sql('TABLE t --unlimited');
+	return grep { $_ != 1 } nodes_with(q{query LIKE '%unlimited'});
+}
+$c->becomes(sub { reads_after_refusals() ? 1 : 0 }, 1, "one role's connection limit keeps no other from the replicas");
 
 # A cancel request has no effect if it overtakes the request.
 my @postmasters = map { $c->postmaster($_) } 2, 3;

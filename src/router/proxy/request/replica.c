@@ -13,6 +13,9 @@
 /* A session whose backends on replicas keep exiting must not start one for each request. */
 #define RESTART_US		INT64CONST(1000000)
 
+/* A request waits this long for a new backend on a replica. */
+#define START_US		INT64CONST(1000000)
+
 /* The first cluster version at which all backends know QDB_SUPPLY_CANCEL. */
 #define KEPT_CANCEL_LEVEL	7
 
@@ -159,6 +162,20 @@ qdb_take_replica_refusal(QdbSession *session, QdbBytes error)
 		qdb_refuse_move(session, error);
 }
 
+/* A login can be slow for this session alone, for example in a login trigger.  If it is for all, the pause grows. */
+static void
+abandon_start(QdbSession *session)
+{
+	if (session->link.stage != QDB_LINK_LOGIN)
+	{
+		qdb_fail_link(session, "The replica did not start a backend in time.");
+		return;
+	}
+	qdb_note_stall(standing_of(&session->link), qdb_router_now_us);
+	session->split->avoids_until_us = qdb_router_now_us + QDB_SETTLE_US;
+	qdb_close_link(session);
+}
+
 static void
 leave_for_memory(QdbSession *session)
 {
@@ -205,9 +222,8 @@ drive_links(QdbSession *session)
 	leave_drained_replica(session);
 	if (!qdb_is_away(session))
 		return;
-	if (link->stage != QDB_LINK_NONE && link->stage != QDB_LINK_UP &&
-		qdb_router_now_us > split->opened_us + QDB_CONNECT_US)
-		qdb_fail_link(session, "The replica did not start a backend in time.");
+	if (link->stage != QDB_LINK_NONE && link->stage != QDB_LINK_UP && qdb_router_now_us > split->opened_us + START_US)
+		abandon_start(session);
 
 	/* The session wants its requests to end with its client.  Only the primary is told of an EOF. */
 	if (session->client.read_closed && session->request.open && split->spare.supply.checks_client)
