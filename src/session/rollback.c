@@ -62,8 +62,8 @@ on_subtransaction(SubXactEvent event, SubTransactionId id, SubTransactionId pare
 	qdb_flush_abort();
 
 	/* Standbys keep the exclusive locks of a subtransaction until they get this record, which nothing else flushes. */
-	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0 && TransactionIdIsValid(GetCurrentTransactionIdIfAny()) &&
-		qdb_shared != NULL && qdb_shared->member)
+	if ((MyXactFlags & XACT_FLAGS_ACQUIREDACCESSEXCLUSIVELOCK) != 0 &&
+		TransactionIdIsValid(GetCurrentTransactionIdIfAny()) && qdb_shared != NULL && qdb_shared->member)
 		XLogSetAsyncXactLSN(qdb_insert_end());
 }
 

@@ -236,8 +236,9 @@ a_replica_reports_its_wait(void)
 {
 	QdbResponse response = {0};
 
-	CHECK(qdb_judge_response(&response, 'S', 20, BYTES("TimeZone\0" "12")) == QDB_RESPONSE_PENDING && response.wait_us == 0);
-	CHECK(qdb_judge_response(&response, 'S', 20, BYTES(QDB_WAIT_PARAMETER)) == QDB_RESPONSE_PENDING && response.wait_us == 0);
+	CHECK(qdb_judge_response(&response, 'S', 20, BYTES("TimeZone\0" "12")) == QDB_RESPONSE_PENDING);
+	CHECK(qdb_judge_response(&response, 'S', 20, BYTES(QDB_WAIT_PARAMETER)) == QDB_RESPONSE_PENDING);
+	CHECK(response.wait_us == 0);
 	(void) qdb_judge_response(&response, 'S', 30, BYTES(QDB_WAIT_PARAMETER "\0" "2500"));
 	CHECK(response.wait_us == 2500);
 	(void) qdb_judge_response(&response, 'S', 50, BYTES(QDB_WAIT_PARAMETER "\0" "999999999999999999999999"));

@@ -26,7 +26,8 @@ sub read_there
 sub nodes_with
 {
 	my ($condition) = @_;
-	return grep { $c->sql($_, "SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND $condition") } $c->all;
+	my $count = "SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND $condition";
+	return grep { $c->sql($_, $count) } $c->all;
 }
 
 my $s = QuantaAuto->new($c, 1);
@@ -40,8 +41,8 @@ like(read_there($s, $settings), qr/D:f\|a /, 'with all of their digits');
 read_there($s, 'TABLE t');
 $s->put(parse('lazy', 'TABLE t'), sync)->answer;
 $s->sql('BEGIN ISOLATION LEVEL REPEATABLE READ');
-is($s->put(message('D', "Slazy\0"), sync)->answer . ' ' . $s->ask('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; COMMIT'),
-	't T Z:T C:SET C:COMMIT Z:I', 'a statement from a replica is described without a snapshot');
+is($s->put(message('D', "Slazy\0"), sync)->answer, 't T Z:T', 'the primary describes a statement from a replica');
+is($s->ask('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; COMMIT'), 'C:SET C:COMMIT Z:I', 'without a snapshot');
 
 like(read_there($s, q{SELECT repeat('x', 3000000) FROM pg_sleep(0.2)}), qr/ C:SELECT 1 Z:I$/,
 	'a long response that took a while is not produced again');
@@ -76,7 +77,7 @@ $c->signal('STOP', @postmasters);
 $new->put(parse('', 'BEGIN'), execute(''), parse('', 'SELECT pg_sleep(600)'), execute(''), sync);
 $c->wait_for(sub { $new->cancel; QuantaProtocol::readable($new->{socket}, 1) }, 60, 'the request is canceled');
 $c->signal('CONT', @postmasters);
-like($new->answer, qr/^1 2 C:BEGIN .*E:57014 Z:E$/, "a cancel request during the start of a replica's backend fails the query");
+like($new->answer, qr/^1 2 C:BEGIN .*E:57014 Z:E$/, 'a cancel request fails a query that waits for a backend');
 is($new->ask('ROLLBACK'), 'C:ROLLBACK Z:I', 'and the session continues');
 
 # Without the session's exit, replay would wait forever.
@@ -110,7 +111,7 @@ for my $i (2, 3)
 	$c->wait_for(sub { $c->sql($i, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' }, 90, "n$i pauses");
 }
 $holder->sql('ROLLBACK');
-is($near->ask('SELECT count(*) FROM old'), 'T D:0 C:SELECT 1 Z:I', 'a lock that the primary has released delays no read');
+is($near->ask('SELECT count(*) FROM old'), 'T D:0 C:SELECT 1 Z:I', 'a read does not wait for a released lock');
 
 # No session of n2's router uses the primary, so only the replica can notice.
 $c->sql(1, 'UPDATE t SET x = 4');

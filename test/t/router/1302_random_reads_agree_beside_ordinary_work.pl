@@ -35,10 +35,11 @@ sub session
 my @readers;
 for my $level (qw(strict session))
 {
+	my $options = "-c quantadb.route=auto -c quantadb.read_consistency=$level";
 	for my $scans ([ enable_seqscan => 'on' ], [ enable_seqscan => 'off' ])
 	{
 		push @readers, { what => "$level, @$scans", oracle => session('sql', @$scans),
-			session => session('router', @$scans, options => "-c quantadb.route=auto -c quantadb.read_consistency=$level") };
+			session => session('router', @$scans, options => $options) };
 	}
 }
 my $visitor = session('router', options => '-c quantadb.route=auto');

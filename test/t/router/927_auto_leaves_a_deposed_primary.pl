@@ -12,7 +12,8 @@ my $net = QuantaNet->new(3);
 my $c = QuantaCluster->new_cluster(net => $net,
 	conf => "quantadb.router_timeout = 10min\nquantadb.read_timeout = 10min");
 $c->await_routers(1);
-$c->sql(1, $_) for 'CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE wider (x int)', q{SELECT quantadb_set('failover_timeout', '4s')};
+$c->sql(1, $_) for 'CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE wider (x int)',
+  q{SELECT quantadb_set('failover_timeout', '4s')};
 my ($early, $late, $migrated, $described, $explained) = map { QuantaAuto->new($c, 1) } 1 .. 5;
 my ($strict, $session) = map { QuantaAuto->new($c, 1, 'read_consistency=session') } 1, 2;
 my $direct = QuantaAsyncSession->new(@{ $c->node(1) }{qw(host sql)}, database => 'postgres',

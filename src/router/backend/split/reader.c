@@ -410,8 +410,12 @@ report_wait(void)
 	char		body[sizeof(QDB_WAIT_PARAMETER) + 32];
 
 	if (qdb_replay_wait_us >= NOTABLE_WAIT_US && !has_own_position())
-		pq_putmessage(QDB_MSG_PARAMETER_STATUS, body,
-					  snprintf(body, sizeof(body), "%s%c" INT64_FORMAT, QDB_WAIT_PARAMETER, '\0', qdb_replay_wait_us) + 1);
+	{
+		int			length;
+
+		length = snprintf(body, sizeof(body), "%s%c" INT64_FORMAT, QDB_WAIT_PARAMETER, '\0', qdb_replay_wait_us);
+		pq_putmessage(QDB_MSG_PARAMETER_STATUS, body, length + 1);
+	}
 	qdb_replay_wait_us = credited_wait_us = 0;
 }
 
@@ -438,6 +442,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 		qdb_yield_while_idle(reading->position.lsn);
 	reading->confirmed = qdb_read_consistency == QDB_READ_STRICT;
 	reading->start = GetCurrentTransactionStartTimestamp();
-	if (!qdb_has_defined_settings() && reading->position.timeline == timeline && (status != 'T' || describe_block(reading)))
+	if (!qdb_has_defined_settings() && reading->position.timeline == timeline &&
+		(status != 'T' || describe_block(reading)))
 		qdb_put_note(NULL, &note);
 }

@@ -3,8 +3,8 @@
  * yield.c
  *		End the backend on a replica of a session with the route auto if replay waits for it.
  *
- * PostgreSQL would let replay wait for max_standby_streaming_delay, and all other sessions would lose the replica for so
- * long.  This session has the primary instead.  Replay does not say for whom it waits, so a backend looks for itself
+ * PostgreSQL would let replay wait for max_standby_streaming_delay, and all other sessions would lose the replica for
+ * so long.  This session has the primary instead.  Replay does not say for whom it waits, so a backend looks for itself
  * while it has a transaction.
  *
  *-------------------------------------------------------------------------

@@ -58,7 +58,8 @@ choose_nearby(QdbReadTarget *targets)
 	{
 		const QdbStanding *standing = &qdb_server_of(qdb_router_state.state.members[i].id)->standing;
 
-		targets[i].shunned = qdb_is_paused(standing, qdb_router_now_us) || qdb_router_now_us < standing->closed_until_us;
+		targets[i].shunned = qdb_is_paused(standing, qdb_router_now_us) ||
+			qdb_router_now_us < standing->closed_until_us;
 		targets[i].settled &= standing->pause_us == 0 || qdb_router_now_us - standing->paused_until_us >= QDB_SETTLE_US;
 	}
 	return qdb_choose_nearby_replica(targets, qdb_router_state.state.nmembers,

@@ -156,7 +156,7 @@ end_for_memory(QdbSession *session)
 	qdb_steps->advance(session);
 }
 
-/* A session with the route auto can do without its link to a replica.  "held" selects those with a part of a response. */
+/* A session with the route auto can do without its link to a replica.  "held" selects those with a response. */
 static void
 give_up_replicas(bool held)
 {

@@ -103,7 +103,8 @@ qdb_use_replica(QdbSession *session)
 
 	if (replica->stage == QDB_LINK_UP && !keeps_replica(replica))
 		qdb_close_replica(session);
-	else if (replica->stage == QDB_LINK_UP && qdb_is_paused(&qdb_server_of(replica->member)->standing, qdb_router_now_us))
+	else if (replica->stage == QDB_LINK_UP &&
+			 qdb_is_paused(&qdb_server_of(replica->member)->standing, qdb_router_now_us))
 	{
 		qdb_use_primary(session);
 		return;
