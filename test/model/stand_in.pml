@@ -8,7 +8,8 @@
  * does not answer.
  *
  * While the client has a block that has read the table, no command may get the lock and no drain may end.  A command
- * may be refused the lock only for a block that the client has, or for a request in progress.
+ * may be refused the lock only for a block that the client has, or for a request in progress.  No block may begin
+ * after a drain has ended, or with a table that has changed since its replica read it.
  *
  * Rules that can be removed:
  *	NO_RECALL		a command does not wait for the router's answer
@@ -38,6 +39,7 @@ byte		visible;
 bool		has_exclusive_lock;
 bool		draining;
 bool		blocks_new;
+bool		drained;
 bool		exposed = true;
 bool		wanted;
 bool		stands;					/* the backend is in a block, and has the table's lock */
@@ -108,7 +110,7 @@ active proctype drain()
 	wanted = exposed;
 	blocks_new = true;
 #ifndef NO_DRAIN_RECALL
-	atomic { !exposed && !stands -> assert(!IS_OPEN) }
+	atomic { !exposed && !stands -> assert(!IS_OPEN); drained = true }
 #else
 	atomic { !stands -> assert(!IS_OPEN) }
 #endif
@@ -157,6 +159,7 @@ end:
 
 inline relay()
 {
+	assert(!opens || (!drained && (logged == 0 || logged < response_position)));
 	has_block = opens; block_position = (opens -> response_position : 0); opens = false; response_position = 0;
 	stage = idle
 }
