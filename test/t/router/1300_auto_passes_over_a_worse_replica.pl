@@ -11,7 +11,7 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\nmax_standb
 	conf_of => sub { $_[0] == 1 ? 'pg_trgm.similarity_threshold = 0.9' : "quote_all_identifiers = on\n" });
 $c->await_routers(1, 2);
 $c->sql(1, <<'SQL');
-CREATE EXTENSION pg_trgm; CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE old AS SELECT generate_series(1, 1000) AS x;
+CREATE EXTENSION pg_trgm; CREATE TABLE t AS SELECT 1 AS x; CREATE TABLE old (x int);
 CREATE FUNCTION noted() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'has %', 'run'; END $$; CREATE USER limited;
 SQL
 my $marks = 0;
@@ -80,36 +80,48 @@ $c->signal('CONT', @postmasters);
 like($new->answer, qr/^1 2 C:BEGIN .*E:57014 Z:E$/, 'a cancel request fails a query that waits for a backend');
 is($new->ask('ROLLBACK'), 'C:ROLLBACK Z:I', 'and the session continues');
 
-# Without the session's exit, replay would wait forever.
-$c->wait_for(
-	sub {
-		read_there($s, 'TABLE t');
-		$s->put(query('SELECT pg_sleep(600) FROM t'));
-		my $node;
-		$c->wait_for(sub { ($node) = nodes_with(q{wait_event = 'PgSleep'}) }, 90, 'the query sleeps');
-		return 1 if $node != 1;
-		$s->cancel;
-		return !$s->answer;
-	},
-	90, 'a replica gets the query');
-$c->sql(1, $_) for 'DELETE FROM old', 'VACUUM (TRUNCATE off) old', 'UPDATE t SET x = 2';
+sub pause_replay
+{
+	for my $i (2, 3)
+	{
+		$c->wait_replayed($i, 1);
+		$c->sql($i, 'SELECT pg_wal_replay_pause()');
+		$c->wait_for(sub { $c->sql($i, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' }, 90, "n$i pauses");
+	}
+	return;
+}
+
+# Returns true if the query has begun on a replica, with a snapshot whose rows the primary has already removed.
+sub sleeps_with_old_snapshot
+{
+	my ($session) = @_;
+	my $node;
+	$c->sql(1, 'INSERT INTO old SELECT generate_series(1, 1000)');
+	read_there($session, 'TABLE t');
+	pause_replay();
+	$c->sql(1, $_) for 'DELETE FROM old', 'VACUUM (TRUNCATE off) old';
+	$session->put(query('SELECT pg_sleep(600) FROM t'));
+	$c->wait_for(sub { ($node) = nodes_with(q{wait_event = 'PgSleep'}) }, 90, 'the query sleeps');
+	$c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;
+	return 1 if $node != 1;
+	$session->cancel;
+	return !$session->answer;
+}
+
+my ($near, $idle) = map { QuantaAuto->new($c, $_, 'read_consistency=session') } 1, 2;
+$c->wait_for(sub { sleeps_with_old_snapshot($near) }, 90, 'a replica gets the query');
+$c->sql(1, 'UPDATE t SET x = 2');
 $c->sql_becomes($_, 'TABLE t', 2, "a session's old snapshot does not stop replay on n$_") for 2, 3;
-$c->wait_for(sub { $s->cancel; QuantaProtocol::readable($s->{socket}, 1) }, 60, 'the request is canceled');
-like($s->answer, qr/E:57014 Z:I$/, 'and the session has had no other error');
+$c->wait_for(sub { $near->cancel; QuantaProtocol::readable($near->{socket}, 1) }, 60, 'the request is canceled');
+like($near->answer, qr/E:57014 Z:I$/, 'and the session has had no other error');
 
 # Only replay holds this lock, and the last read of the router is from before it.
-my ($near, $idle) = map { QuantaAuto->new($c, $_, 'read_consistency=session') } 1, 2;
 my $holder = QuantaSession->new($c, 1);
 $near->sql('SET statement_timeout = 900');
 read_there($_, 'TABLE old') for $near, $idle;
 $holder->sql('BEGIN; LOCK old');
 $c->sql(1, 'UPDATE t SET x = 3');
-for my $i (2, 3)
-{
-	$c->wait_replayed($i, 1);
-	$c->sql($i, 'SELECT pg_wal_replay_pause()');
-	$c->wait_for(sub { $c->sql($i, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' }, 90, "n$i pauses");
-}
+pause_replay();
 $holder->sql('ROLLBACK');
 is($near->ask('SELECT count(*) FROM old'), 'T D:0 C:SELECT 1 Z:I', 'a read does not wait for a released lock');
 
