@@ -92,8 +92,9 @@ make_first_log(int voters)
 	{
 		bool		witness = sim.profile.witness && i == 2;
 
+		/* Read leases need the current cluster version too. */
 		memset(&command, 0, sizeof(command));
-		if (witness)
+		if (witness || (i == 2 && sim.profile.family == SIM_UNDIRECTED && sim.seed % 2 == 0))
 		{
 			command.type = QDB_CMD_LEVEL;
 			command.number = QDB_LEVEL;
