@@ -125,7 +125,7 @@ ask(Wait *wait, const char *detail, XLogRecPtr *lsn)
 	return answered && epoch == followed_epoch() ? epoch : 0;
 }
 
-/* Returns the epoch of this node's last answer, or 0 if that is of no use.  *is_current: the primary would repeat it. */
+/* Returns the epoch of this node's last answer, or 0 if it is useless.  *is_current: the primary would repeat it. */
 static uint64
 recall_answer(XLogRecPtr *lsn, bool *is_current)
 {

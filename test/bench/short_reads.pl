@@ -28,7 +28,8 @@ my $tenant = "SELECT set_config('app.tenant', (:id % 10)::text, true);\n";
 my $change = "UPDATE accounts SET balance = balance + 1 WHERE id = :id;\nINSERT INTO history VALUES (:id, now());\n";
 my %scripts = (
 	read => "$draw$read", write => "${draw}BEGIN;\n$read${change}COMMIT;\n",
-	tenant_read => "${draw}BEGIN;\n$tenant${read}COMMIT;\n", tenant_write => "${draw}BEGIN;\n$tenant$read${change}COMMIT;\n");
+	tenant_read => "${draw}BEGIN;\n$tenant${read}COMMIT;\n",
+		tenant_write => "${draw}BEGIN;\n$tenant$read${change}COMMIT;\n");
 
 # Node 1 is the primary, and clients use the router of node 2.
 sub start_cluster
@@ -57,7 +58,8 @@ sub usage
 {
 	my (@pids) = @_;
 	my @threads = map { glob "/proc/$_/task/*" } @pids;
-	return { map { my ($ns, undef, $runs) = split ' ', QuantaCluster::slurp("$_/schedstat"); $ns ? ($_ => [ $ns / 1000, $runs ]) : () } @threads };
+	return { map { my ($ns, undef, $runs) = split ' ', QuantaCluster::slurp("$_/schedstat");
+		$ns ? ($_ => [ $ns / 1000, $runs ]) : () } @threads };
 }
 
 sub growth
@@ -83,7 +85,8 @@ sub measure
 		'>&', \$progress, IPC::Run::timeout($seconds + 120));
 	my $await = sub { $pgbench->pump until (() = $progress =~ /^progress:/mg) >= $_[0] };
 	$await->(1);
-	my %pids = map { ($_ => [ $c->postmaster($_), QuantaCluster::children_of($c->postmaster($_)), $c->routers($_) ]) } $c->all;
+	my %pids =
+		map { ($_ => [ $c->postmaster($_), QuantaCluster::children_of($c->postmaster($_)), $c->routers($_) ]) } $c->all;
 	my $sample = sub { { time => time, primary => usage(@{ $pids{1} }), all => usage(map { @$_ } values %pids) } };
 	my $before = $sample->();
 	$await->($seconds + 1);
@@ -100,7 +103,8 @@ sub measure
 	my %result = (rate => @done / ($after->{time} - $before->{time}));
 	for my $part (qw(primary all))
 	{
-		@result{ $part, "${part}_wakeups" } = map { growth($before->{$part}, $after->{$part}, $_) * $share / @done } 0, 1;
+		@result{ $part, "${part}_wakeups" } =
+			map { growth($before->{$part}, $after->{$part}, $_) * $share / @done } 0, 1;
 	}
 	for (pairs read => 0, write => 1)
 	{
@@ -114,12 +118,14 @@ sub measure
 sub compare
 {
 	my ($c, $name, $rate) = @_;
-	my $r = alternate($rounds, map { my $side = $_; ($_ => sub { measure($c, $rate, $side, 'postgres', '') }) } 'without', @levels, 'no reads');
+	my $r = alternate($rounds, map { my $side = $_; ($_ => sub { measure($c, $rate, $side, 'postgres', '') }) }
+		'without', @levels, 'no reads');
 	for my $level ('without', @levels)
 	{
 		printf "%s, %s, %d per second: primary %d us and %.2f wake-ups, all %d us and %.2f; "
 		  . "median and 99th percentile of a read %d and %d us, of a block %d and %d us\n", $name, $level,
-		  map { median(column($r->{$level}, $_)) } qw(rate primary primary_wakeups all all_wakeups read_50 read_99 write_50 write_99);
+		  map { median(column($r->{$level}, $_)) }
+			qw(rate primary primary_wakeups all all_wakeups read_50 read_99 write_50 write_99);
 	}
 	for my $level (@levels, 'no reads')
 	{

@@ -183,7 +183,8 @@ has_read_lease(SimNode * node)
 	QdbSharedReads *reads = &node->shared->strict_reads;
 
 	return reads->epoch != 0 && reads->epoch == followed_epoch(node) &&
-		qdb_read_lease_is_valid(reads->leased_us, reads->lsn, pg_atomic_read_u64(&reads->acknowledged), sim_node_time(node));
+		qdb_read_lease_is_valid(reads->leased_us, reads->lsn, pg_atomic_read_u64(&reads->acknowledged),
+			sim_node_time(node));
 }
 
 /* Reads come in bursts, because only frequent ones get read leases. */

@@ -423,7 +423,8 @@ count_and_release(SimNode * node)
 		};
 	}
 	flush = qdb_within_own_flush(qdb_quorum_lsn(state, acks, n), own);
-	if (flush > quorum.lsn && qdb_end_read_leases(&shared->strict_reads.leases, quorum.lsn, acks, n, sim_node_time(node)) != 0)
+	if (flush > quorum.lsn &&
+		qdb_end_read_leases(&shared->strict_reads.leases, quorum.lsn, acks, n, sim_node_time(node)) != 0)
 		flush = quorum.lsn;
 	if (!state->settings.async && flush < node->released)
 		membership = before.membership;

@@ -113,7 +113,8 @@ the_messages_grow_only_for_a_lease(void)
 		uint32_t	length = sizeof(buf);
 
 		CHECK(qdb_read_request_encode(&read, buf, &length) && length == (asked_us ? 32 : 16));
-		CHECK(qdb_read_request_decode(buf, length, &got) && got.asked_us == asked_us && got.acknowledged == (asked_us ? 7 : 0));
+		CHECK(qdb_read_request_decode(buf, length, &got) && got.asked_us == asked_us &&
+			got.acknowledged == (asked_us ? 7 : 0));
 		length = sizeof(buf);
 		CHECK(qdb_read_answer_encode(&read, buf, &length) && length == (asked_us ? 33 : 25));
 		CHECK(qdb_read_answer_decode(buf, length, &got) && got.asked_us == asked_us);

@@ -335,7 +335,7 @@ take_frame(QdbPeer *peer, const QdbFrame *frame)
 	dispatch(peer, frame);
 }
 
-/* Called between turns.  Returns false if the socket has anything but the frames of strict reads, which is left there. */
+/* Called between turns.  Takes only the frames of strict reads, and returns false if there is anything else. */
 bool
 qdb_mesh_take_reads(int fd)
 {

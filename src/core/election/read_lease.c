@@ -4,8 +4,8 @@
  *		Decide for how long a replica may reuse the primary's answer to a strict read.
  *
  * A lease makes commits wait for a member that the quorum does not need.  So each member pays for the delays that it
- * causes, with time in which it gets no lease.  Delays of up to 1 ms then take at most a tenth of the time, and those of
- * 10 ms a hundredth.
+ * causes, with time in which it gets no lease.  Delays of up to 1 ms then take at most a tenth of the time, and those
+ * of 10 ms a hundredth.
  *
  *-------------------------------------------------------------------------
  */

@@ -41,7 +41,8 @@ extern bool qdb_grant_read_lease(QdbReadLeases *leases, uint64_t member, int64_t
  * Called when the quorum LSN could advance from "quorum".  Returns 0 if it may, and it must then do so before the
  * next grant.  Otherwise returns when it may at the latest.
  */
-extern int64_t qdb_end_read_leases(QdbReadLeases *leases, uint64_t quorum, const QdbAck *acks, size_t n, int64_t now_us);
+extern int64_t qdb_end_read_leases(QdbReadLeases *leases, uint64_t quorum, const QdbAck *acks, size_t n,
+								   int64_t now_us);
 
 /* "elected_us" is when this node learned of its election. */
 extern bool qdb_former_read_leases_are_over(int64_t elected_us, int64_t now_us);

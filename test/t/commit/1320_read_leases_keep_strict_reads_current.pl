@@ -21,7 +21,8 @@ sub session
 sub process
 {
 	my ($i, $title) = @_;
-	return (grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ $title } QuantaCluster::children_of($c->postmaster($i)))[0];
+	return (grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ $title }
+		QuantaCluster::children_of($c->postmaster($i)))[0];
 }
 
 my $writer = session(1);
@@ -50,7 +51,8 @@ for my $i (2, 3)
 {
 	my $receiver = process($i, qr/walreceiver/);
 	my $monitor = session($i);
-	my $waits = q{SELECT count(*) FROM pg_stat_activity WHERE query = 'TABLE t' AND state = 'active' AND wait_event IS NOT NULL};
+	my $waits = q{SELECT count(*) FROM pg_stat_activity
+		WHERE query = 'TABLE t' AND state = 'active' AND wait_event IS NOT NULL};
 	$readers{$i}->sql('TABLE t') for 1 .. 50;
 	kill 'STOP', $receiver;
 	my $began = time;

@@ -19,7 +19,8 @@ for my $i ($c->all)
 	QuantaCluster::append_file($c->node($i)->{data} . '/postgresql.conf',
 		"app.node = 'n$i'\napp.only_n$i = 'yes'\nwork_mem = ${i}0MB\n");
 	$c->sql($i, 'SELECT pg_reload_conf()');
-	$c->wait_for(sub { $c->sql($i, q{SELECT pg_conf_load_time() > pg_postmaster_start_time()}) eq 't' }, 60, "n$i reloads");
+	$c->wait_for(sub { $c->sql($i, q{SELECT pg_conf_load_time() > pg_postmaster_start_time()}) eq 't' },
+		60, "n$i reloads");
 }
 $c->await_routers(1);
 $c->sql(1, <<'SQL');
@@ -30,9 +31,12 @@ CREATE TABLE t AS SELECT unnest('{a,b,c,d,""}'::text[]) AS tenant;
 CREATE TABLE log (tenant text DEFAULT current_setting('app.tenant', true), who text DEFAULT current_user);
 CREATE TABLE names AS SELECT unnest('{app.region,port}'::text[]) AS name;
 GRANT ALL ON t, log, names TO clerk;
-CREATE FUNCTION tenant() RETURNS text LANGUAGE plpgsql STABLE AS $$BEGIN RETURN current_setting('app.tenant', true); END$$;
-CREATE FUNCTION enter(t text, l bool) RETURNS void LANGUAGE plpgsql AS $$BEGIN t := set_config('app.tenant', t, l); END$$;
-CREATE FUNCTION as_d() RETURNS text LANGUAGE sql STABLE SET app.tenant = 'd' AS 'SELECT string_agg(tenant, $$,$$) FROM t';
+CREATE FUNCTION tenant() RETURNS text LANGUAGE plpgsql STABLE
+	AS $$BEGIN RETURN current_setting('app.tenant', true); END$$;
+CREATE FUNCTION enter(t text, l bool) RETURNS void LANGUAGE plpgsql
+	AS $$BEGIN t := set_config('app.tenant', t, l); END$$;
+CREATE FUNCTION as_d() RETURNS text LANGUAGE sql STABLE SET app.tenant = 'd'
+	AS 'SELECT string_agg(tenant, $$,$$) FROM t';
 CREATE FUNCTION defines() RETURNS int LANGUAGE sql STABLE SET app.other = 'x' AS 'SELECT 1';
 CREATE FUNCTION alias(text) RETURNS text LANGUAGE internal STABLE STRICT AS 'show_config_by_name';
 ALTER TABLE t ENABLE ROW LEVEL SECURITY;
@@ -65,7 +69,8 @@ my ($s) = sessions('app', '');
 replica_shows($s, '0|', 'a replica has no tenant at first');
 $s->sql(q{SET app.tenant = 'a'});
 replica_shows($s, '1|a', 'it follows SET');
-replica_shows($s, '1|b', 'SET LOCAL', query('BEGIN'), query(q{SET LOCAL app.tenant = 'b'}), query('SET LOCAL ROLE clerk'));
+replica_shows($s, '1|b', 'SET LOCAL', query('BEGIN'),
+	query(q{SET LOCAL app.tenant = 'b'}), query('SET LOCAL ROLE clerk'));
 is($s->sql($write), 'f|b|clerk', 'which lasts when the block continues on the primary');
 $s->sql('COMMIT');
 replica_shows($s, '1|a', 'but not beyond it');
@@ -80,7 +85,8 @@ replica_shows((sessions('fixed', '-c app.tenant=d'))[0], '1|d', 'and a startup o
 my ($caller) = sessions('app', '');
 $caller->on_replica('first', query('SELECT 1 --first'));
 $caller->sql('SELECT defines()');
-is($caller->sql(q{SELECT current_setting('app.other', true) IS NULL}), 'f', 'what a SET clause has defined stays defined');
+is($caller->sql(q{SELECT current_setting('app.other', true) IS NULL}), 'f',
+	'what a SET clause has defined stays defined');
 
 $s->on_replica('again', query('BEGIN'), query('SET LOCAL ROLE clerk'), query('SELECT 1 --again'));
 $c->sql(1, 'REVOKE clerk FROM app');
@@ -89,13 +95,15 @@ $c->sql(1, 'GRANT clerk TO app');
 
 # ---- random requests ----
 
-my @names = qw(app.tenant APP.Tenant app.region app.other app.node app.only_n1 app.only_n2 app.only_n3 port work_mem role
+my @names = qw(app.tenant APP.Tenant app.region app.other app.node app.only_n1 app.only_n2 app.only_n3
+	port work_mem role
   transaction_read_only in_hot_standby lock_timeout search_path TimeZone quantadb.read_consistency no_such_setting);
 
 sub draw_read
 {
 	my $name = $random->pick(@names);
-	return $random->pick(($visible) x 6, 'SELECT tenant() IS NULL, tenant()', 'SELECT as_d()', 'SELECT defines()', 'SELECT current_user',
+	return $random->pick(($visible) x 6, 'SELECT tenant() IS NULL, tenant()', 'SELECT as_d()',
+		'SELECT defines()', 'SELECT current_user',
 		("SELECT current_setting('$name', true) IS NULL, current_setting('$name', true)") x 3,
 		"SELECT current_setting('$name')", "SELECT alias('$name')",
 		q{SELECT string_agg(current_setting(name), ',') FROM names WHERE name <> '} . $random->pick('port', '') . q{'});
@@ -107,7 +115,8 @@ sub draw_change
 	my ($value, $scope) = ($random->pick(qw(a b c), ''), $local ? 'LOCAL' : '');
 	my $flag = $local ? 'true' : 'false';
 	return $random->pick(("SET $scope app.tenant = '$value'", "SELECT set_config('app.tenant', '$value', $flag)") x 3,
-		"SELECT enter('$value', $flag)", "SELECT set_config('app.other', '$value', $flag)", "SET $scope app.tenant TO DEFAULT",
+		"SELECT enter('$value', $flag)", "SELECT set_config('app.other', '$value', $flag)",
+			"SET $scope app.tenant TO DEFAULT",
 		"SELECT set_config('app.tenant', NULL, $flag)", "SET $scope ROLE " . $random->pick(qw(clerk NONE)),
 		"SELECT set_config('TimeZone', '" . $random->pick(qw(UTC Asia/Tokyo)) . "', $flag)",
 		"SET $scope search_path = public, " . $random->pick(qw(a b)), "SELECT set_config('work_mem', '7MB', $flag)");
@@ -116,9 +125,11 @@ sub draw_change
 sub draw_transaction
 {
 	return draw_read() if $random->one_in(3);
-	return $random->one_in(5) ? $random->pick('RESET ALL', 'DISCARD ALL') : draw_change($random->one_in(3)) if $random->one_in(4);
+	return $random->one_in(5) ? $random->pick('RESET ALL', 'DISCARD ALL') :
+		draw_change($random->one_in(3)) if $random->one_in(4);
 	my @statements = ('BEGIN', (map { draw_change(!$random->one_in(8)) } 0 .. $random->below(2)),
-		(map { $random->one_in(6) ? $write : draw_read() } 0 .. $random->below(3)), $random->pick(qw(COMMIT COMMIT ROLLBACK)));
+		(map { $random->one_in(6) ? $write : draw_read() } 0 .. $random->below(3)),
+			$random->pick(qw(COMMIT COMMIT ROLLBACK)));
 	return $random->one_in(5) ? (join('; ', @statements), 'ROLLBACK') : @statements;
 }
 
@@ -132,7 +143,8 @@ sub response
 my $before = QuantaAuto->counts($c, 1);
 for my $round (1 .. $rounds)
 {
-	my ($routed, $direct) = sessions($random->pick(qw(app app fixed postgres)), $random->one_in(4) ? '-c app.tenant=b' : '');
+	my ($routed, $direct) = sessions($random->pick(qw(app app fixed postgres)),
+		$random->one_in(4) ? '-c app.tenant=b' : '');
 	my (@got, @expected);
 	for my $sql (map { draw_transaction() } 1 .. 30)
 	{

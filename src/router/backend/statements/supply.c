@@ -135,7 +135,7 @@ accept_name(const char *name)
 	return !found;
 }
 
-/* Both backends of the route auto are sent a statement again after the other has used it.  Only ASCII needs no conversion. */
+/* With the route auto, a statement comes again after the other backend has used it.  ASCII needs no conversion. */
 static bool
 is_repeated(const SupplyItem *item)
 {
