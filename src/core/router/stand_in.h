@@ -34,7 +34,8 @@ typedef struct QdbReadingChange
 	bool		changes_block;	/* it has begun or ended one, or has locked more */
 } QdbReadingChange;
 
-extern QdbReadingChange qdb_compare_readings(char old_status, const QdbReading *old, char status, const QdbReading *reading);
+extern QdbReadingChange qdb_compare_readings(char old_status, const QdbReading *old, char status,
+											 const QdbReading *reading);
 
 /* Must the backend on the primary agree before the client gets this response? */
 extern bool qdb_needs_check(const QdbStandInState *state, QdbReadingChange change);

@@ -58,13 +58,15 @@ for my $level (qw(strict session))
 			return QuantaAuto->counts($c, 1)->{replica_read} - $before >= 20;
 		},
 		90, 'replicas answer');
-	is(join(',', keys %rounds), '55P03 locked', "at the level $level, a block holds its lock from its response to its end");
+	is(join(',', keys %rounds), '55P03 locked',
+		"at the level $level, a block holds its lock from its response to its end");
 }
 
 begin_there('TABLE parts');
 $admin->put(query('CREATE TABLE part PARTITION OF parts FOR VALUES IN (1)'));
 admin_waits_for($pid, 'a new partition waits for a block');
-is($app->ask('TABLE parts') . $app->ask('TABLE other'), 'T C:SELECT 0 Z:TT D:2 C:SELECT 1 Z:T', 'which goes on reading');
+is($app->ask('TABLE parts') . $app->ask('TABLE other'), 'T C:SELECT 0 Z:TT D:2 C:SELECT 1 Z:T',
+	'which goes on reading');
 is(try_lock('other', $report), '55P03', 'and holds those locks too');
 is($app->ask('INSERT INTO other VALUES (4)') . $app->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'it can write');
 is($admin->answer, 'C:CREATE TABLE Z:I', 'and then the partition is added');
@@ -94,10 +96,12 @@ $admin->sql('BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK'
 
 # The first block ends on the replica without a request.
 begin_there('TABLE t');
-$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction', 'a block shows by itself');
+$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction',
+	'a block shows by itself');
 $app->sql($_) for 'SHOW port', 'COMMIT';
 begin_there('SELECT count(*) FROM jobs');
-$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction', 'and so does the next');
+$c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction',
+	'and so does the next');
 $admin->sql('VACUUM jobs');
 cmp_ok($admin->sql(q{SELECT pg_relation_size('jobs')}), '>', 0, 'so VACUUM does not truncate its table');
 $app->sql('COMMIT');

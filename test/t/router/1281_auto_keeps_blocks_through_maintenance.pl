@@ -23,7 +23,11 @@ sub begin_there
 	return $session->on_replica("m$marks", query('BEGIN'), query("$sql --m$marks"));
 }
 
-sub waiters { my ($n, $what) = @_; return $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', $n, $what) }
+sub waiters
+{
+	my ($n, $what) = @_;
+	return $c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', $n, $what);
+}
 
 $app->on_replica('zone', query('TABLE t --zone'));
 $c->sql(1, $_) for q{ALTER SYSTEM SET TimeZone = 'Asia/Tokyo'}, 'SELECT pg_reload_conf()';
@@ -68,7 +72,8 @@ is(join(',', keys %held), 1, 'in its database, a block has its lock on the prima
 begin_there($app, 'TABLE copied');
 $publisher->sql(1, 'TRUNCATE copied');
 waiters(1, 'the worker waits for it');
-is($app->ask('TABLE copied FOR UPDATE') . $app->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I', 'and the block continues');
+is($app->ask('TABLE copied FOR UPDATE') . $app->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I',
+	'and the block continues');
 $c->sql(1, 'DROP SUBSCRIPTION s');
 
 # A backend that is stopped holds no stand-in, and answers no recall.
@@ -99,25 +104,32 @@ undef $s;
 undef $admin;
 
 # A replay would fail, because the count changes.
-my %commands = (2 => q{SELECT quantadb_promote('n2')}, 1 => q{SELECT quantadb_drain('n2')});
-for my $next (2, 1)
+sub gives_grace
 {
-	my $old = 3 - $next;
+	my ($what, $old, @command) = @_;
 	$c->wait_complete;
-	begin_there($app, 'SELECT count(*) FROM orders');
-	$c->sql($old, 'INSERT INTO orders VALUES (0)');
-	my $operator = IPC::Run::start([ "$ENV{PG_BINDIR}/psql", '-XAtq', $c->conninfo($old), '-c', $commands{$next} ],
-		'>&', \my $said);
 	my $probe = QuantaSession->new($c, 3);
 	my $pid = $probe->sql('SELECT pg_backend_pid()');
+	my $waits = "SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE pid = $pid";
+	begin_there($app, 'SELECT count(*) FROM orders');
+	$c->sql($old, 'INSERT INTO orders VALUES (0)');
 	$probe->put((query('SELECT pg_sleep(0.05)')) x 2000);
-	$c->wait_for(sub { $c->sql($old, "SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE pid = $pid") eq 't' },
-		90, 'new transactions wait');
+	my $operator = IPC::Run::start(\@command, '>&', \my $said);
+
+	# A shutdown refuses the connection.
+	$c->wait_for(sub { my ($code, $out) = $c->ask($old, $waits); $code != 0 || $out eq 't' }, 90,
+		'new transactions wait');
 	is($app->ask('INSERT INTO orders VALUES (1)') . $app->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I',
-		"$commands{$next} waits for a block on a replica");
+		"$what waits for a block on a replica");
 	close $probe->{socket};
-	ok($operator->finish, 'and then succeeds') or diag $said;
-	is($c->await_primary, $next, "n$next is the primary");
+	ok($operator->finish, 'and then proceeds') or diag $said;
+	return $c->becomes(sub { $c->await_primary }, 3 - $old, 'to the other node');
 }
-is($c->sql(1, 'SELECT count(*), sum(x) FROM orders'), '4|2', 'each row is stored once');
+
+my @psql = ("$ENV{PG_BINDIR}/psql", '-XAtq');
+gives_grace('a switchover', 1, @psql, $c->conninfo(1), '-c', q{SELECT quantadb_promote('n2')});
+gives_grace('a drain', 2, @psql, $c->conninfo(2), '-c', q{SELECT quantadb_drain('n2')});
+$c->sql(1, q{SELECT quantadb_undrain('n2')});
+gives_grace('a fast shutdown', 1, $^X, '-e', 'kill INT => ' . $c->postmaster(1));
+is($c->sql(2, 'SELECT count(*), sum(x) FROM orders'), '6|3', 'each row is stored once');
 done_testing();

@@ -58,7 +58,9 @@ qdb_announced_checks(void)
 {
 	if (pg_atomic_read_u32(&announcements->commands[MyDatabaseId % PARTITIONS]) > 0)
 		return QDB_CHECKS_ALL;
-	return pg_atomic_read_u32(&announcements->workers[MyDatabaseId % PARTITIONS]) > 0 ? QDB_CHECKS_BLOCKS : QDB_CHECKS_NONE;
+	if (pg_atomic_read_u32(&announcements->workers[MyDatabaseId % PARTITIONS]) > 0)
+		return QDB_CHECKS_BLOCKS;
+	return QDB_CHECKS_NONE;
 }
 
 XLogRecPtr
