@@ -187,6 +187,25 @@ has_read_lease(SimNode * node)
 			sim_node_time(node));
 }
 
+bool
+sim_read_under_lease(SimNode * node)
+{
+	SimRead		read;
+
+	if (!node->server_up || node->stopped || !node->in_recovery)
+		return false;
+	if (!has_read_lease(node))
+	{
+		draw_ticket(node, &read);
+		return false;
+	}
+
+	/* At any other position, the read would have to wait. */
+	if (sim_lsn(node->applied) == node->shared->strict_reads.lsn)
+		sim_check_read(node, node->applied, sim.ghost.ncommitted, "replica");
+	return true;
+}
+
 /* Reads come in bursts, because only frequent ones get read leases. */
 static void
 read_on_replica(SimNode * node, uint64 unused, uint64 unused2)
