@@ -126,6 +126,10 @@ sub compare
 		  . "median and 99th percentile of a read %d and %d us, of a block %d and %d us\n", $name, $level,
 		  map { median(column($r->{$level}, $_)) }
 			qw(rate primary primary_wakeups all all_wakeups read_50 read_99 write_50 write_99);
+
+		# At a lower rate, each transaction would bear more of what an idle cluster costs.
+		target("$name, $level, transactions per second", '>=', 0.9 * $rate, column($r->{$level}, 'rate'))
+		  if $name eq 'ours' && $rate == 2000;
 	}
 	for my $level (@levels, 'no reads')
 	{
