@@ -24,7 +24,9 @@
 #endif
 
 #define ANY_BACKEND		(-1)
-#define MAX_HANDLERS	4
+
+/* The backend on a replica of a session with the route auto has five. */
+#define MAX_HANDLERS	16
 
 static void (*handlers[MAX_HANDLERS]) (void);
 static int	nhandlers = 0;
