@@ -103,6 +103,17 @@ is($s->ask('ROLLBACK') . $s->sql('TABLE jobs'), 'C:ROLLBACK Z:I1', 'and stores n
 undef $s;
 undef $admin;
 
+# The result of timeofday() is not recorded for a replay.
+$c->wait_complete;
+begin_there($app, 'SELECT timeofday() FROM t');
+$c->sql_becomes(1, 'SELECT state FROM pg_stat_activity WHERE pid = ' . unpack('N', $app->{key}), 'idle in transaction',
+	'a block that cannot be replayed has a stand-in');
+$c->sql(1, q{SELECT quantadb_drain('n1', 0)});
+$c->sql_becomes(1, q{SELECT remaining FROM quantadb_drains WHERE node = 'n1'}, qr/could not be replayed/,
+	'for which a drained primary postpones its switchover');
+$c->sql(1, q{SELECT quantadb_undrain('n1')});
+is($app->ask('INSERT INTO jobs VALUES (3)') . $app->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'so it can write');
+
 # A replay would fail, because the count changes.
 sub gives_grace
 {
