@@ -208,6 +208,7 @@ walk_stand_in(QdbWalker *w, QdbStandIn *stand_in)
 	qdb_walk_u8(w, &stand_in->purpose);
 	qdb_walk_u8(w, &stand_in->status);
 	qdb_walk_bool(w, &stand_in->is_alone);
+	qdb_walk_bool(w, &stand_in->is_unrepeatable);
 	qdb_walk_bool(w, &stand_in->is_running);
 	qdb_walk_i64(w, &stand_in->running_us);
 	walk_progress(w, &stand_in->progress);

@@ -17,9 +17,10 @@ typedef struct QdbStandInState
 {
 	bool		is_supported;
 	uint8_t		checks;			/* QdbChecks */
-	bool		has_block;		/* these three are as the last STAND_IN note has said */
+	bool		has_block;		/* these four are as the last STAND_IN note has said */
 	bool		has_request;
 	bool		is_alone;
+	bool		is_unrepeatable;
 	bool		is_outdated;	/* the block has changed since */
 	uint32_t	unanswered;		/* checks */
 	bool		has_passed;		/* the last one that was answered */

@@ -104,6 +104,8 @@ qdb_take_stand_in_note(const QdbStandIn *stand_in, QdbCommitEnd (*get_position) 
 		(void) choose_checks();
 		tell_router(QDB_RECALL_PASSED, get_position());
 	}
+	if (stand_in->is_unrepeatable)
+		qdb_forbid_stand_in_replay();
 	if (stand_in->purpose == QDB_STAND_IN_ANSWER)
 	{
 		qdb_end_exposure();

@@ -39,6 +39,7 @@ extern bool qdb_router_follows;
 
 extern void qdb_stand_in(const QdbStandIn *stand_in);
 extern bool qdb_admit_response(const QdbStandIn *check);
+extern void qdb_forbid_stand_in_replay(void);
 extern int64 qdb_request_runs_since(void);	/* 0 unless one is known to run on a replica */
 extern void qdb_give_way(char status, const QdbReading *reading);
 extern void qdb_take_missing_locks(void);

@@ -31,6 +31,7 @@
 #include "base/router_pool.h"
 
 #define CHANGED "Another transaction has locked a table exclusively after this one had read it on a replica."
+#define UNREPEATABLE "The part of the transaction that ran on a replica cannot be replayed."
 #define INVALID "A setting that the transaction had changed on a replica, such as its role, is no longer valid."
 
 bool		qdb_router_follows = false;
@@ -329,6 +330,16 @@ qdb_admit_response(const QdbStandIn *check)
 		return false;
 	qdb_stand_in(check);
 	return true;
+}
+
+/* A drain asks this backend.  If replay is turned off, there is nothing to forbid, but it must be told all the same. */
+void
+qdb_forbid_stand_in_replay(void)
+{
+	if (!is_block)
+		return;
+	qdb_forbid_replay(UNREPEATABLE);
+	qdb_become_busy();
 }
 
 int64

@@ -35,6 +35,10 @@ extern QdbCommitEnd qdb_position_for_replica(const QdbSession *session);
 
 /* Called after anything that may have changed what the session has on a replica. */
 extern void qdb_update_stand_in(QdbSession *session);
+
+/* Called before the backend on the primary gets its turn. */
+extern void qdb_complete_stand_in(QdbSession *session);
+
 extern bool qdb_take_progress_note(QdbSession *session, const QdbMessage *message);
 extern QdbResponseVerdict qdb_check_response(QdbSession *session);
 extern void qdb_take_recall_note(QdbSession *session, const QdbRecall *recall);

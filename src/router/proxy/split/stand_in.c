@@ -29,6 +29,12 @@ is_running(const QdbSession *session)
 }
 
 static bool
+is_unrepeatable(const QdbSession *session)
+{
+	return session->state.status == 'T' && session->transcript.nrequests == 0;
+}
+
+static bool
 is_note(const QdbMessage *message, QdbNoteKind kind, QdbNote *note)
 {
 	return message->type == QDB_NOTE && message->body.length > 0 && message->body.data[0] == kind &&
@@ -55,6 +61,7 @@ send_stand_in(QdbSession *session, QdbStandIn stand_in)
 	state->has_block = stand_in.status == 'T';
 	state->has_request = stand_in.is_running;
 	state->is_alone = stand_in.is_alone;
+	state->is_unrepeatable = note.stand_in.is_unrepeatable = is_unrepeatable(session);
 	state->is_outdated = false;
 	qdb_supply_note(link, &note);
 	qdb_socket_flush(&link->socket);
@@ -84,10 +91,21 @@ qdb_update_stand_in(QdbSession *session)
 	QdbLink    *link = primary_of(session);
 	QdbStandInState *state = &link->stand_in;
 
+	state->is_outdated |= state->has_block && !state->is_unrepeatable && is_unrepeatable(session);
 	if (!link->rests)
 		state->has_block = state->has_request = state->is_alone = state->is_outdated = state->has_reloaded = false;
 	else if (is_resting(link) && !(qdb_is_away(session) && session->split->response.is_held) &&
 			 qdb_stand_in_lags(state, session->state.status, qdb_is_away(session), is_running(session)))
+		report(session, QDB_STAND_IN_FOLLOW, NULL);
+}
+
+/* A TURN note does not say whether the block can be replayed, and a short block has had no other. */
+void
+qdb_complete_stand_in(QdbSession *session)
+{
+	const QdbStandInState *state = &session->link.stand_in;
+
+	if (is_resting(&session->link) && is_unrepeatable(session) && !(state->has_block && state->is_unrepeatable))
 		report(session, QDB_STAND_IN_FOLLOW, NULL);
 }
 

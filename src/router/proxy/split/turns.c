@@ -188,6 +188,7 @@ update_primary(QdbSession *session, QdbTurn *turn)
 	turn->status = session->state.status;
 	if (turn->status == 'I')
 		return;
+	qdb_complete_stand_in(session);
 	if (reading->length > 0 && qdb_note_decode(reading->data, reading->length, &note))
 		turn->reading = note.reading;
 	qdb_count_routed(QDB_ROUTER_HANDOVERS);
