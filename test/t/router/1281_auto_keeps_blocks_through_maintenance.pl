@@ -143,4 +143,26 @@ gives_grace('a drain', 2, @psql, $c->conninfo(2), '-c', q{SELECT quantadb_drain(
 $c->sql(1, q{SELECT quantadb_undrain('n2')});
 gives_grace('a fast shutdown', 1, $^X, '-e', 'kill INT => ' . $c->postmaster(1));
 is($c->sql(2, 'SELECT count(*), sum(x) FROM orders'), '6|3', 'each row is stored once');
+
+# Nothing comes between the steps, so a round normally ends before the replica would report its block.
+SKIP:
+{
+	skip('multi-master needs PostgreSQL 16', 1) if QuantaCluster::server_version() < 16;
+	$c->sql(2, 'CREATE EXTENSION quantadb_multimaster');
+	my $locker = QuantaSession->new($c, 3);
+	$locker->sql('SET lock_timeout = 1');
+	my $lock = q{SELECT quantadb_mm.lock_table('t'::regclass, 'AccessExclusiveLock')};
+	my $reader = QuantaAuto->new($c, 3);
+	my %outcomes;
+	$before = QuantaAuto->counts($c, 3)->{replica_read};
+	$c->wait_for(
+		sub {
+			$reader->sql($_) for 'TABLE orders', 'BEGIN; TABLE t';
+			$outcomes{ $locker->ask($lock) =~ /E:(\w+)/ ? $1 : 'locked' }++;
+			$reader->sql('COMMIT');
+			return QuantaAuto->counts($c, 3)->{replica_read} - $before >= 20;
+		},
+		90, 'replicas answer');
+	is(join(',', keys %outcomes), '55P03', 'the locks that multi-master takes without a command wait for a block');
+}
 done_testing();
