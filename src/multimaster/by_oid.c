@@ -38,6 +38,7 @@
 #include "utils/syscache.h"
 
 #include "multimaster/engine.h"
+#include "router/backend/routed.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_read_sequence);
 PG_FUNCTION_INFO_V1(qdb_sql_peek_sequence);
@@ -75,6 +76,8 @@ open_as_owner(Oid relid, char kind, const char *command, LOCKMODE mode)
 	Relation	rel;
 
 	PreventCommandIfReadOnly(command);
+	if (mode == AccessExclusiveLock)
+		qdb_lock_exclusively(relid);
 	rel = open_relation(relid, kind, mode);
 	if (!has_privs_of_role(GetUserId(), rel->rd_rel->relowner))
 		aclcheck_error(ACLCHECK_NOT_OWNER, get_relkind_objtype(kind), RelationGetRelationName(rel));

@@ -48,4 +48,7 @@ extern bool qdb_is_busy(void);
 extern List *qdb_list_locked_relations(void);
 extern bool qdb_holds_lock(Oid relation, LOCKMODE mode, bool or_stronger);
 
+/* Takes an ACCESS EXCLUSIVE lock outside a command.  It waits for transactions on replicas too (I34). */
+extern void qdb_lock_exclusively(Oid relation);
+
 #endif							/* QDB_ROUTER_BACKEND_ROUTED_H */

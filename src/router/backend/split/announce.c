@@ -17,6 +17,7 @@
 #include "replication/logicalworker.h"
 #include "server/hooks.h"
 #include "storage/ipc.h"
+#include "storage/lmgr.h"
 #include "utils/lsyscache.h"
 
 #include "base/statement/traits.h"
@@ -206,6 +207,26 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	{
 		announce();
 		next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
+	}
+	PG_FINALLY();
+	{
+		withdraw();
+	}
+	PG_END_TRY();
+}
+
+void
+qdb_lock_exclusively(Oid relation)
+{
+	if (is_announced || announcements == NULL || RecoveryInProgress())
+	{
+		LockRelationOid(relation, AccessExclusiveLock);
+		return;
+	}
+	PG_TRY();
+	{
+		announce();
+		LockRelationOid(relation, AccessExclusiveLock);
 	}
 	PG_FINALLY();
 	{
