@@ -22,6 +22,14 @@ $c->await_routers;
 my %routers = (this => 2, previous => 3);
 my $rows = 0;
 
+# The primary has the previous release, whose commands would not wait for a block on a replica.
+my ($reader, $locker) = (QuantaAuto->new($c, $routers{this}), QuantaSession->new($c, $routers{this}));
+$reader->on_replica('warm', query('TABLE t --warm'));
+$reader->sql('BEGIN; TABLE t');
+like($locker->ask('BEGIN; LOCK t NOWAIT'), qr/E:55P03/, 'so a block runs on the primary');
+$_->sql('ROLLBACK') for $reader, $locker;
+undef $_ for $reader, $locker;
+
 sub begin_work
 {
 	my ($router) = @_;
