@@ -312,11 +312,12 @@ report_position(void)
 		send_position(lsn);
 }
 
+/* A router of release 0.5.0 would not tell the primary of a block, so a replica vouches for none. */
 void
 qdb_report_split(char status)
 {
 	if (qdb_is_reader)
-		qdb_report_reading(status, floor_timeline);
+		qdb_report_reading(status, status == 'T' && !qdb_router_follows ? 0 : floor_timeline);
 	else
 	{
 		qdb_release_kept_locks();

@@ -145,6 +145,17 @@ read_response(const QdbSession *session, QdbReading *reading)
 	return 'E';
 }
 
+/* A primary of release 0.5.0 holds no stand-in, so its commands would overtake the block. */
+static bool
+begins_hidden_block(const QdbSession *session)
+{
+	const QdbLink *primary = &session->split->spare;
+	QdbReading	reading;
+
+	return primary->stage == QDB_LINK_UP && !primary->stand_in.is_supported && session->state.status == 'I' &&
+		read_response(session, &reading) == 'T';
+}
+
 /* Returns false if the response can be relayed at once. */
 static bool
 begin_check(QdbSession *session)
@@ -181,6 +192,8 @@ qdb_check_response(QdbSession *session)
 	QdbStandInState *state = &primary->stand_in;
 	int			slot;
 
+	if (begins_hidden_block(session))
+		return QDB_RESPONSE_DECLINED;
 	if (!response->is_held &&
 		(!is_resting(primary) || (state->checks == QDB_CHECKS_NONE && !state->has_block) || !begin_check(session)))
 		return QDB_RESPONSE_ACCEPTED;
