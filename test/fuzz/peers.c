@@ -402,6 +402,27 @@ write_feed_seeds(const char *dir)
 }
 
 static void
+write_note_seeds(const char *dir)
+{
+	static uint8_t buf[1024];
+	const QdbBytes relations = {(const uint8_t *) "abcdefgh", 8};
+	QdbNote		progress = {.kind = QDB_NOTE_PROGRESS,.progress = {{3, 0x3000000}, relations}};
+	QdbNote		stand_in = {.kind = QDB_NOTE_STAND_IN,.stand_in = {.purpose = QDB_STAND_IN_CHECK,.status = 'T'}};
+	QdbNote		recall = {.kind = QDB_NOTE_RECALL,.recall = {QDB_RECALL_PASSED, QDB_CHECKS_ALL, {3, 0x3000148}}};
+
+	progress.progress.query = (QdbBytes) {(const uint8_t *) "TABLE t", 7};
+	stand_in.stand_in.is_running = true;
+	stand_in.stand_in.running_us = 50000;
+	stand_in.stand_in.progress = progress.progress;
+	stand_in.stand_in.reading = (QdbReading) {{3, 0x3000000}, true, 1234567, QDB_ACCESS_READ_WRITE, true, relations};
+	SEED("notes", "progress", note, &progress);
+	SEED("notes", "stand_in", note, &stand_in);
+	SEED("notes", "recall", note, &recall);
+	stand_in.stand_in.reading.locals = (QdbBytes) {(const uint8_t *) "role\0app", 9};
+	SEED("notes", "stand_in_with_locals", note, &stand_in);
+}
+
+static void
 write_comparison_seeds(const char *dir)
 {
 	static uint8_t buf[QDB_COMPARE_BYTES];
@@ -506,6 +527,7 @@ write_peer_seeds(const char *dir)
 	write_stream_seeds(dir);
 	write_bootstrap_seeds(dir);
 	write_feed_seeds(dir);
+	write_note_seeds(dir);
 	write_comparison_seeds(dir);
 	write_hot_page_seeds(dir);
 	write_parcel_seeds(dir);

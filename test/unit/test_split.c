@@ -357,6 +357,91 @@ a_stand_in_follows_its_session(void)
 	CHECK(!qdb_stand_in_lags(&request, 'I', true, true) && qdb_stand_in_lags(&request, 'I', true, false));
 }
 
+/* The result points into a buffer that the next call overwrites. */
+static QdbNote
+round_trip(QdbNote note)
+{
+	static uint8_t body[256];
+	uint32_t	length = sizeof(body);
+	QdbNote		decoded = {0};
+
+	CHECK(qdb_note_encode(&note, body, &length));
+	CHECK(!qdb_note_decode(body, length - 1, &decoded) && !qdb_note_decode(body, length + 1, &decoded));
+	CHECK(qdb_note_decode(body, length, &decoded) && decoded.kind == note.kind);
+	return decoded;
+}
+
+static bool
+is_refused(QdbNote note)
+{
+	uint8_t		body[256];
+	uint32_t	length = sizeof(body);
+
+	return !qdb_note_encode(&note, body, &length) || !qdb_note_decode(body, length, &note);
+}
+
+static bool
+same_bytes(QdbBytes a, QdbBytes b)
+{
+	return a.length == b.length && (a.length == 0 || memcmp(a.data, b.data, a.length) == 0);
+}
+
+static bool
+same_progress(QdbReaderProgress a, QdbReaderProgress b)
+{
+	return a.position.timeline == b.position.timeline && a.position.lsn == b.position.lsn &&
+		same_bytes(a.relations, b.relations) && same_bytes(a.query, b.query);
+}
+
+static bool
+same_reading(QdbReading a, QdbReading b)
+{
+	return a.position.timeline == b.position.timeline && a.position.lsn == b.position.lsn &&
+		a.confirmed == b.confirmed && a.start == b.start && a.access == b.access && a.has_queried == b.has_queried &&
+		same_bytes(a.relations, b.relations) && same_bytes(a.locals, b.locals);
+}
+
+static void
+the_notes_of_a_stand_in_survive_a_round_trip(void)
+{
+	const QdbReaderProgress progress = {{3, 70}, BYTES("abcdefg"), BYTES("TABLE t")};
+	const QdbRecall recall = {QDB_RECALL_PASSED, QDB_CHECKS_BLOCKS, {3, 90}};
+	QdbNote		got = round_trip((QdbNote) {.kind = QDB_NOTE_PROGRESS,.progress = progress});
+
+	CHECK(same_progress(got.progress, progress));
+	got = round_trip((QdbNote) {.kind = QDB_NOTE_RECALL,.recall = recall});
+	CHECK(got.recall.event == recall.event && got.recall.checks == recall.checks);
+	CHECK(got.recall.position.timeline == 3 && got.recall.position.lsn == 90);
+	for (int flag = 0; flag < 3; flag++)
+	{
+		QdbStandIn	sent = {
+			.purpose = QDB_STAND_IN_CHECK,.status = 'T',.is_alone = flag == 0,.is_unrepeatable = flag == 1,
+			.is_running = flag == 2,.running_us = 50000,.progress = progress,
+			.reading = {{3, 60}, flag == 0, -7, QDB_ACCESS_READ_ONLY, flag == 1, BYTES("hij")}
+		};
+
+		if (flag == 2)
+			sent.reading.locals = BYTES("role");
+		got = round_trip((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in = sent});
+		CHECK(got.stand_in.purpose == sent.purpose && got.stand_in.status == sent.status);
+		CHECK(got.stand_in.is_alone == sent.is_alone && got.stand_in.is_unrepeatable == sent.is_unrepeatable);
+		CHECK(got.stand_in.is_running == sent.is_running && got.stand_in.running_us == sent.running_us);
+		CHECK(same_progress(got.stand_in.progress, progress) && same_reading(got.stand_in.reading, sent.reading));
+	}
+}
+
+static void
+invalid_notes_of_a_stand_in_are_refused(void)
+{
+	CHECK(!is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.status = 'I'}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.purpose = QDB_STAND_IN_CHECK + 1}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.running_us = -1}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.reading.relations = BYTES("ab")}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_PROGRESS,.progress.relations = BYTES("ab")}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_RECALL,.recall.event = QDB_RECALL_RELOADED + 1}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_RECALL,.recall.checks = QDB_CHECKS_ALL + 1}));
+}
+
 static const Test tests[] = {
 	TEST(only_reads_are_offered),
 	TEST(a_request_must_be_whole),
@@ -369,6 +454,8 @@ static const Test tests[] = {
 	TEST(exclusive_locks_are_found),
 	TEST(a_recalled_session_asks_the_primary),
 	TEST(a_stand_in_follows_its_session),
+	TEST(the_notes_of_a_stand_in_survive_a_round_trip),
+	TEST(invalid_notes_of_a_stand_in_are_refused),
 	TEST(only_listed_functions_run),
 	TEST(the_primary_precedes_a_distant_replica),
 	TEST(a_replica_reports_its_wait),
