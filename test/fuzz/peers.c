@@ -408,7 +408,7 @@ write_note_seeds(const char *dir)
 	const QdbBytes relations = {(const uint8_t *) "abcdefgh", 8};
 	QdbNote		progress = {.kind = QDB_NOTE_PROGRESS,.progress = {{3, 0x3000000}, relations}};
 	QdbNote		stand_in = {.kind = QDB_NOTE_STAND_IN,.stand_in = {.purpose = QDB_STAND_IN_CHECK,.status = 'T'}};
-	QdbNote		recall = {.kind = QDB_NOTE_RECALL,.recall = {QDB_RECALL_PASSED, QDB_CHECKS_ALL, {3, 0x3000148}}};
+	QdbNote		recall = {.kind = QDB_NOTE_RECALL,.recall = {QDB_RECALL_PASSED, QDB_CHECKS_ALL, {3, 0x3000148}, true}};
 
 	progress.progress.query = (QdbBytes) {(const uint8_t *) "TABLE t", 7};
 	stand_in.stand_in.is_running = true;

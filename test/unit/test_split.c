@@ -405,12 +405,12 @@ static void
 the_notes_of_a_stand_in_survive_a_round_trip(void)
 {
 	const QdbReaderProgress progress = {{3, 70}, BYTES("abcdefg"), BYTES("TABLE t")};
-	const QdbRecall recall = {QDB_RECALL_PASSED, QDB_CHECKS_BLOCKS, {3, 90}};
+	const QdbRecall recall = {QDB_RECALL_PASSED, QDB_CHECKS_BLOCKS, {3, 90}, true};
 	QdbNote		got = round_trip((QdbNote) {.kind = QDB_NOTE_PROGRESS,.progress = progress});
 
 	CHECK(same_progress(got.progress, progress));
 	got = round_trip((QdbNote) {.kind = QDB_NOTE_RECALL,.recall = recall});
-	CHECK(got.recall.event == recall.event && got.recall.checks == recall.checks);
+	CHECK(got.recall.event == recall.event && got.recall.checks == recall.checks && got.recall.rest_can_wait);
 	CHECK(got.recall.position.timeline == 3 && got.recall.position.lsn == 90);
 	for (int flag = 0; flag < 3; flag++)
 	{

@@ -222,6 +222,7 @@ walk_recall(QdbWalker *w, QdbRecall *recall)
 	qdb_walk_u8(w, &recall->event);
 	qdb_walk_u8(w, &recall->checks);
 	walk_commit(w, &recall->position);
+	qdb_walk_bool(w, &recall->rest_can_wait);
 	w->bad |= recall->event > QDB_RECALL_RELOADED || recall->checks > QDB_CHECKS_ALL;
 }
 

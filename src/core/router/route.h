@@ -332,7 +332,7 @@ typedef enum QdbChecks
 
 typedef enum QdbRecallEvent
 {
-	QDB_RECALL_RULE,			/* only "checks" is new */
+	QDB_RECALL_RULE,			/* only "checks" or "rest_can_wait" is new */
 	QDB_RECALL_ASK,				/* a command or a drain is waiting for the router's answer */
 	QDB_RECALL_PASSED,			/* these two answer a check */
 	QDB_RECALL_REFUSED,
@@ -345,6 +345,7 @@ typedef struct QdbRecall
 	uint8_t		event;			/* QdbRecallEvent */
 	uint8_t		checks;			/* QdbChecks, from now on */
 	QdbCommitEnd position;		/* with PASSED: as in a POSITION note */
+	bool		rest_can_wait;	/* the router may keep a REST note until it has another one */
 } QdbRecall;
 
 typedef enum QdbNoteKind

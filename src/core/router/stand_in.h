@@ -25,6 +25,8 @@ typedef struct QdbStandInState
 	uint32_t	unanswered;		/* checks */
 	bool		has_passed;		/* the last one that was answered */
 	bool		has_reloaded;	/* the session's defaults may have changed */
+	bool		rest_can_wait;	/* as the last RECALL note has said */
+	bool		owes_rest;		/* the link rests, and its backend has not been told */
 } QdbStandInState;
 
 /* What a response of a replica has done. */

@@ -19,6 +19,7 @@
 #include "base/router_pool.h"
 
 static QdbChecks checks = QDB_CHECKS_ALL;	/* as the router knows it */
+static bool rest_can_wait = false;	/* likewise */
 static volatile sig_atomic_t rests = false;
 static volatile sig_atomic_t has_reloaded = false;
 static volatile int64 canceled_us = 0;
@@ -31,6 +32,7 @@ tell_router(QdbRecallEvent event, QdbCommitEnd position)
 {
 	QdbNote		note = {.kind = QDB_NOTE_RECALL,.recall = {.event = event,.checks = checks,.position = position}};
 
+	note.recall.rest_can_wait = rest_can_wait;
 	qdb_put_note_aside(&note, event != QDB_RECALL_RULE);
 }
 
@@ -47,7 +49,17 @@ qdb_pass_on_signals(void)
 {
 	static const QdbCommitEnd nowhere = {0};
 
-	if (!qdb_router_follows || qdb_in_router_work || qdb_phase != QDB_PHASE_SERVING)
+	if (!qdb_router_follows || qdb_phase != QDB_PHASE_SERVING)
+		return;
+
+	/* The session may be reading on a replica already.  This can also follow qdb_report_checks() in a request's end. */
+	if (rest_can_wait && has_reloaded && !rests && debug_query_string == NULL)
+	{
+		rest_can_wait = false;
+		tell_router(QDB_RECALL_RULE, nowhere);
+		(void) pq_flush();
+	}
+	if (qdb_in_router_work)
 		return;
 	if (!rests && debug_query_string != NULL)
 		qdb_end_exposure();
@@ -81,14 +93,20 @@ choose_checks(void)
 
 /* Called at the end of a request on the primary, before its position is determined.  A block here stays here. */
 void
-qdb_report_checks(char status)
+qdb_report_checks(char status, bool needs_rest)
 {
+	bool		could_wait = rest_can_wait;
+
 	if (!qdb_router_follows)
 		return;
 	has_reloaded = has_reloaded && ConfigReloadPending;
 	if (status != 'I')
+	{
 		qdb_end_exposure();
-	else if (choose_checks())
+		return;
+	}
+	rest_can_wait = !needs_rest && !has_reloaded;
+	if (choose_checks() || rest_can_wait != could_wait)
 		tell_router(QDB_RECALL_RULE, (QdbCommitEnd) {0});
 }
 
@@ -121,11 +139,10 @@ on_cancel(int signal_number, siginfo_t *info, void *context)
 {
 	int			saved_errno = errno;
 
+	/* The router may be keeping the REST note.  is_canceled() ignores a time before the request. */
+	canceled_us = qdb_now_us();
 	if (rests)
-	{
-		canceled_us = qdb_now_us();
 		qdb_interrupt_self();
-	}
 	else
 		qdb_pass_signal(&next_cancel, signal_number, info, context);
 	errno = saved_errno;

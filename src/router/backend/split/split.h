@@ -52,7 +52,7 @@ extern void qdb_begin_rest(bool has_lost_handler);
 extern void qdb_end_rest(void);
 extern void qdb_take_stand_in_note(const QdbStandIn *stand_in, QdbCommitEnd (*get_position) (void));
 extern void qdb_pass_on_signals(void);
-extern void qdb_report_checks(char status);
+extern void qdb_report_checks(char status, bool needs_rest);
 
 /* ---- progress.c: in the backend on a replica ---- */
 

@@ -312,6 +312,13 @@ report_position(void)
 		send_position(lsn);
 }
 
+/* A REST note stops the idle timer, installs our handler, and flushes the commits that visible_end() has not. */
+static bool
+needs_rest(void)
+{
+	return IdleSessionTimeout > 0 || has_lost_handler || qdb_now_us() >= has_readers_until_us;
+}
+
 /* A router of release 0.5.0 would not tell the primary of a block, so a replica vouches for none. */
 void
 qdb_report_split(char status)
@@ -321,7 +328,7 @@ qdb_report_split(char status)
 	else
 	{
 		qdb_release_kept_locks();
-		qdb_report_checks(status);
+		qdb_report_checks(status, needs_rest());
 		report_position();
 	}
 	if (missed_lsn != InvalidXLogRecPtr)

@@ -233,6 +233,8 @@ qdb_take_recall_note(QdbSession *session, const QdbRecall *recall)
 
 	state->is_supported = true;
 	state->checks = recall->checks;
+	state->rest_can_wait = recall->rest_can_wait;
+	qdb_supply_rest_if_due(link);
 	switch ((QdbRecallEvent) recall->event)
 	{
 		case QDB_RECALL_RULE:

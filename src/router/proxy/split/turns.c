@@ -47,7 +47,6 @@ qdb_end_split(QdbSession *session)
 static void
 exchange_links(QdbSession *session)
 {
-	static const QdbNote rest = {.kind = QDB_NOTE_TURN,.turn.kind = QDB_TURN_REST};
 	QdbLink    *link = &session->link;
 	QdbLink    *spare = &session->split->spare;
 	QdbLink		next;
@@ -56,9 +55,8 @@ exchange_links(QdbSession *session)
 		qdb_close_link(session);
 	else if (!link->rests)
 	{
-		qdb_supply_note(link, &rest);
-		qdb_socket_flush(&link->socket);
-		link->rests = true;
+		link->rests = link->stand_in.owes_rest = true;
+		qdb_supply_rest_if_due(link);
 	}
 	next = *spare;
 	*spare = *link;

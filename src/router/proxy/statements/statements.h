@@ -81,6 +81,7 @@ extern void qdb_end_supply(QdbLink *link);
 /* Called when a backend that has rested gets its turn.  Returns true if it may lack named statements. */
 extern bool qdb_resume_supply(QdbSession *session, bool drops);
 extern void qdb_supply_note(QdbLink *link, const QdbNote *note);
+extern void qdb_supply_rest_if_due(QdbLink *link);
 extern void qdb_supply_cancel(QdbLink *link);
 
 #endif							/* QDB_ROUTER_PROXY_STATEMENTS_STATEMENTS_H */

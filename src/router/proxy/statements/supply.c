@@ -351,8 +351,8 @@ qdb_resume_supply(QdbSession *session, bool drops)
 }
 
 /* The other backend may have replaced the unnamed statement, so the Close of a RESUME drops that. */
-void
-qdb_supply_note(QdbLink *link, const QdbNote *note)
+static void
+add_note(QdbLink *link, const QdbNote *note)
 {
 	static const char unnamed[] = "S";
 	QdbBuffer	message = {0};
@@ -365,6 +365,33 @@ qdb_supply_note(QdbLink *link, const QdbNote *note)
 	qdb_buffer_drop(&message, QDB_HEADER_BYTES);
 	add_item_bytes(link, QDB_MSG_COPY_DATA, QDB_SUPPLY_TURN, (QdbBytes) {NULL, 0}, qdb_buffer_bytes(&message));
 	qdb_buffer_clear(&message);
+}
+
+static void
+add_owed_rest(QdbLink *link)
+{
+	static const QdbNote rest = {.kind = QDB_NOTE_TURN,.turn.kind = QDB_TURN_REST};
+
+	if (link->stand_in.owes_rest)
+		add_note(link, &rest);
+	link->stand_in.owes_rest = false;
+}
+
+void
+qdb_supply_note(QdbLink *link, const QdbNote *note)
+{
+	add_owed_rest(link);
+	add_note(link, note);
+}
+
+/* By itself, a REST note costs the backend a wake-up.  So it travels with the next note if the backend agrees. */
+void
+qdb_supply_rest_if_due(QdbLink *link)
+{
+	if (!link->stand_in.owes_rest || link->stand_in.rest_can_wait)
+		return;
+	add_owed_rest(link);
+	qdb_socket_flush(&link->socket);
 }
 
 /* A cancel request of the protocol could overtake the request that follows. */
