@@ -39,6 +39,11 @@ CREATE FUNCTION as_d() RETURNS text LANGUAGE sql STABLE SET app.tenant = 'd'
 	AS 'SELECT string_agg(tenant, $$,$$) FROM t';
 CREATE FUNCTION defines() RETURNS int LANGUAGE sql STABLE SET app.other = 'x' AS 'SELECT 1';
 CREATE FUNCTION alias(text) RETURNS text LANGUAGE internal STABLE STRICT AS 'show_config_by_name';
+CREATE FUNCTION inlined(text DEFAULT 'work_mem') RETURNS text LANGUAGE sql STABLE AS 'SELECT current_setting($1)';
+CREATE FUNCTION memory() RETURNS text LANGUAGE plpgsql STABLE AS $$BEGIN RETURN current_setting('work_mem'); END$$;
+CREATE FUNCTION with_memory() RETURNS text LANGUAGE sql STABLE SET work_mem = '7MB' AS 'SELECT memory()';
+CREATE AGGREGATE setting_of(text) (sfunc = text_larger, stype = text, finalfunc = current_setting);
+CREATE OPERATOR @@@ (rightarg = text, function = current_setting);
 ALTER TABLE t ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON t USING (tenant = current_setting('app.tenant', true));
 SQL
@@ -82,6 +87,14 @@ replica_shows($s, '1|b', 'is made on the primary');
 replica_shows((sessions('fixed', ''))[0], '1|c', 'it has the default of a role');
 replica_shows((sessions('fixed', '-c app.tenant=d'))[0], '1|d', 'and a startup option');
 
+like($s->on_replica('wrapped', query(q{SELECT tenant(), inlined('app.tenant') --wrapped})), qr/ D:b\|b C:/,
+	'functions read the tenant on a replica');
+
+$s->on_replica('saved', query('BEGIN'), query(q{SET LOCAL app.tenant = 'c'}), query('SELECT 1 --saved'));
+$s->sql($_) for 'SAVEPOINT p', q{SET LOCAL app.tenant = 'd'}, 'ROLLBACK TO p';
+is($s->sql($visible), '1|c', 'a savepoint returns to the value from the replica');
+$s->sql('COMMIT');
+
 my ($caller) = sessions('app', '');
 $caller->on_replica('first', query('SELECT 1 --first'));
 $caller->sql('SELECT defines()');
@@ -92,6 +105,34 @@ $s->on_replica('again', query('BEGIN'), query('SET LOCAL ROLE clerk'), query('SE
 $c->sql(1, 'REVOKE clerk FROM app');
 like($s->ask($write), qr/^E:40001|\|clerk C:/, 'a block whose role has been revoked does not continue with another');
 $c->sql(1, 'GRANT clerk TO app');
+
+# ---- a setting that differs, wherever it is called ----
+
+sub ask_replica_first
+{
+	my ($session, $sql) = @_;
+	$marks++;
+	$session->on_replica("m$marks", query("$visible --m$marks"));
+	return $session->ask($sql);
+}
+
+my ($asker) = sessions('app', '');
+like(ask_replica_first($asker, $_), qr/ D:(7MB\|)?10MB C:/, $_)
+  for 'SELECT inlined()', 'SELECT memory()', 'SELECT with_memory(), memory()', q{SELECT setting_of('work_mem'::text)},
+  q{SELECT @@@ 'work_mem'::text}, q{SELECT max(x) FROM (SELECT inlined() AS x UNION ALL SELECT '') u},
+  'SELECT y FROM names LEFT JOIN (SELECT inlined() AS x) a ON true, LATERAL (SELECT x AS y OFFSET 0) b LIMIT 1',
+  q{SELECT set_config('work_mem', NULL, true); ROLLBACK};
+
+$asker->sql(q{SET work_mem = '7MB'});
+like($asker->on_replica('cached', query('SELECT memory() AS changed --cached')), qr/ D:7MB C:/,
+	'a replica shows it once the session has set it');
+$asker->sql('RESET work_mem');
+like(ask_replica_first($asker, 'SELECT memory() AS restored'), qr/ D:10MB C:/,
+	'but not with the same plan after RESET');
+
+$c->sql(1, q{CREATE DOMAIN other_memory AS text CHECK (VALUE <> current_setting('work_mem'))});
+like($asker->ask(q{SELECT '10MB'::text::other_memory}), qr/E:23514/, 'the constraint of a new domain');
+$c->sql(1, 'DROP DOMAIN other_memory');
 
 # ---- random requests ----
 
