@@ -79,6 +79,9 @@ replica_shows($s, '1|b', 'SET LOCAL', query('BEGIN'),
 is($s->sql($write), 'f|b|clerk', 'which lasts when the block continues on the primary');
 $s->sql('COMMIT');
 replica_shows($s, '1|a', 'but not beyond it');
+replica_shows($s, '1|b', 'in a block that names its isolation level too', query('BEGIN ISOLATION LEVEL READ COMMITTED'),
+	query(q{SET LOCAL app.tenant = 'b'}));
+$s->sql('COMMIT');
 replica_shows($s, '1|d', 'it follows set_config()', query('BEGIN'),
 	parse('', q{SELECT set_config('app.tenant', $1, true)}) . execute('', 'd') . sync);
 $s->sql('COMMIT');
