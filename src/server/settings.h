@@ -139,31 +139,6 @@ qdb_move_int_setting(struct config_generic *setting, int *variable)
 #endif
 }
 
-#if PG_VERSION_NUM >= 190000
-#define QDB_SHOW_HOOK(setting, type)	(&(setting)->_##type.show_hook)
-#else
-#define QDB_SHOW_HOOK(setting, type)	(&((struct config_##type *) (setting))->show_hook)
-#endif
-
-/* Where a parameter has the function that formats it for SHOW and current_setting(). */
-static inline GucShowHook *
-qdb_show_hook_of(struct config_generic *setting)
-{
-	switch (setting->vartype)
-	{
-		case PGC_BOOL:
-			return QDB_SHOW_HOOK(setting, bool);
-		case PGC_INT:
-			return QDB_SHOW_HOOK(setting, int);
-		case PGC_REAL:
-			return QDB_SHOW_HOOK(setting, real);
-		case PGC_ENUM:
-			return QDB_SHOW_HOOK(setting, enum);
-		default:
-			return QDB_SHOW_HOOK(setting, string);
-	}
-}
-
 /* Change the value that an integer parameter gets when its line is removed from the files. */
 static inline void
 qdb_set_int_default(struct config_generic *setting, int value)

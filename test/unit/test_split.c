@@ -214,8 +214,8 @@ only_listed_functions_run(void)
 	CHECK(qdb_builtin_runs_on_replica("now", 's') && qdb_builtin_runs_on_replica("timestamptz_trunc", 's'));
 	CHECK(qdb_builtin_runs_on_replica("pg_table_is_visible", 's') && !qdb_builtin_runs_on_replica("nowhere", 's'));
 	CHECK(!qdb_builtin_runs_on_replica("pg_backend_pid", 's') && !qdb_builtin_runs_on_replica("xid_age", 's'));
-	CHECK(qdb_builtin_names_setting("show_config_by_name_missing_ok") &&
-		!qdb_builtin_names_setting("show_all_settings"));
+	CHECK(!qdb_builtin_runs_on_replica("show_config_by_name", 's'));
+	CHECK(!qdb_builtin_runs_on_replica("set_config_by_name", 'v'));
 	CHECK(qdb_setting_may_be_local("role") && !qdb_setting_may_be_local("session_authorization"));
 	CHECK(qdb_setting_is_always_equal("role") && !qdb_setting_is_always_equal("port"));
 	CHECK(!qdb_builtin_runs_on_replica("nextval_oid", 'v') && !qdb_builtin_runs_on_replica("ts_stat1", 'v'));

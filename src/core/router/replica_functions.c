@@ -67,12 +67,6 @@ qdb_library_runs_on_replica(const char *path, char volatility)
 	return volatility == 'i' || (volatility == 's' && qdb_library_is_listed(path, stable_libraries));
 }
 
-bool
-qdb_builtin_names_setting(const char *symbol)
-{
-	return matches(symbol, "show_config_by_name*") || matches(symbol, "set_config_by_name");
-}
-
 /* These have no default that the primary could pass on. */
 bool
 qdb_setting_is_always_equal(const char *name)

@@ -14,9 +14,6 @@
 extern bool qdb_builtin_runs_on_replica(const char *symbol, char volatility);
 extern bool qdb_library_runs_on_replica(const char *path, char volatility);
 
-/* current_setting() and set_config(), for which the setting decides. */
-extern bool qdb_builtin_names_setting(const char *symbol);
-
 /* These take the name of a built-in setting, as PostgreSQL spells it. */
 extern bool qdb_setting_is_always_equal(const char *name);
 extern bool qdb_setting_may_be_local(const char *name);

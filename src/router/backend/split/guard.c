@@ -1,42 +1,29 @@
 /*-------------------------------------------------------------------------
  *
  * guard.c
- *		Let current_setting() on a replica show only settings that have the primary's value.
+ *		Decide by its name whether a request on a replica may use a setting.
  *
- * The name can be computed, and the call can be anywhere, so no check of a plan would do.  Instead, each other setting
- * gets a show hook that declines the request.  A setting that only the primary has gets a placeholder for that purpose.
- * This begins with the first request that needs it, so it affects no other session.
+ * It may if the setting has the primary's value, or exists on neither server.  calls.c asks when a query is planned,
+ * and a plan can be cached.  So the names are kept, and all plans are dropped if one of the answers changes.
  *
  *-------------------------------------------------------------------------
  */
 #include "router/backend/split/guard.h"
 
 #include "fmgr.h"
-#include "tcop/tcopprot.h"
+#include "utils/memutils.h"
 
-#include "base/router_pool.h"
 #include "core/router/replica_functions.h"
 #include "router/backend/state/defaults.h"
 
-static bool is_guarding = false;
-static bool is_complete = false;
+#define MAX_NAMES	1000
+
+static List *names = NIL;		/* that have been admitted */
+
+/* As of the last renewal. */
+static int	nown_placeholders = 0;
 static Size libraries_size = 0;
 static bool was_superuser = false;
-
-/* Between requests, PostgreSQL calls this for a ParameterStatus message, which the router does not relay. */
-static const char *
-refuse_to_show(void)
-{
-	if (debug_query_string != NULL && !qdb_in_router_work)
-		qdb_decline("a setting that can differ between servers in", debug_query_string);
-	return "";
-}
-
-bool
-qdb_is_guarded(struct config_generic *setting)
-{
-	return *qdb_show_hook_of(setting) == refuse_to_show;
-}
 
 static bool
 is_placeholder(const struct config_generic *setting)
@@ -44,14 +31,89 @@ is_placeholder(const struct config_generic *setting)
 	return (setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0;
 }
 
+/* "setting" is NULL if this server has none of that name.  A primary of release 0.5.0 would not repeat a change. */
 static bool
-has_primary_value(struct config_generic *setting)
+is_as_on_primary(const char *name, struct config_generic *setting)
 {
-	if (qdb_is_custom_name(setting->name) && !qdb_primary_has_custom(setting))
+	if (!qdb_knows_custom_names())
+		return false;
+	if (setting == NULL)
+		return qdb_is_custom_name(name) && qdb_primary_lacks_custom(name);
+	if (qdb_is_custom_name(name) && !qdb_primary_has_custom(setting))
 		return false;
 	if (is_placeholder(setting))
-		return qdb_is_custom_name(setting->name);
+		return qdb_is_custom_name(name);
 	return qdb_is_primary_setting(setting) || qdb_setting_is_always_equal(setting->name);
+}
+
+bool
+qdb_may_change_setting(struct config_generic *setting)
+{
+	return setting != NULL && (is_placeholder(setting) || qdb_setting_may_be_local(setting->name)) &&
+		is_as_on_primary(setting->name, setting);
+}
+
+/* Returns false if there is no room. */
+static bool
+keep_name(const char *name)
+{
+	MemoryContext outer;
+	ListCell   *cell;
+
+	foreach(cell, names)
+	{
+		if (strcmp(lfirst(cell), name) == 0)
+			return true;
+	}
+	if (list_length(names) >= MAX_NAMES)
+		return false;
+	outer = MemoryContextSwitchTo(TopMemoryContext);
+	names = lappend(names, pstrdup(name));
+	MemoryContextSwitchTo(outer);
+	return true;
+}
+
+/* The SET clause of a function can hide this server's own value for now, but the plan outlasts that. */
+bool
+qdb_admit_setting(const char *name, bool changes)
+{
+	struct config_generic *setting = qdb_look_up_setting(name);
+
+	if (changes || (setting != NULL && setting->stack != NULL))
+		return qdb_may_change_setting(setting) && keep_name(name);
+	return is_as_on_primary(name, setting) && keep_name(name);
+}
+
+/* Returns false if a name is no longer admitted. */
+static bool
+check_names(void)
+{
+	bool		are_valid = true;
+	ListCell   *cell;
+
+	libraries_size = EstimateLibraryStateSpace();
+	foreach(cell, names)
+	{
+		are_valid &= is_as_on_primary(lfirst(cell), qdb_look_up_setting(lfirst(cell)));
+	}
+	if (are_valid)
+		return true;
+	qdb_forget_checked_calls();
+	list_free_deep(names);
+	names = NIL;
+	return false;
+}
+
+static int
+count_own_placeholders(void)
+{
+	int			n;
+	struct config_generic **all = qdb_list_settings(&n);
+	int			count = 0;
+
+	for (int i = 0; i < n; i++)
+		count += is_placeholder(all[i]) && !qdb_primary_has_custom(all[i]);
+	return count;
 }
 
 static bool
@@ -60,42 +122,11 @@ is_superuser(void)
 	return strcmp(GetConfigOption("is_superuser", false, false), "on") == 0;
 }
 
-/* Only a placeholder is known to have had no hook, so any other setting stays guarded. */
-static void
-place_guards(void)
-{
-	int			n;
-	struct config_generic **all;
-
-	is_complete = qdb_create_custom_names();
-	all = qdb_list_settings(&n);
-	for (int i = 0; i < n; i++)
-	{
-		if (is_placeholder(all[i]))
-			*qdb_show_hook_of(all[i]) = has_primary_value(all[i]) ? NULL : refuse_to_show;
-		else if (!qdb_is_guarded(all[i]) && !has_primary_value(all[i]))
-			*qdb_show_hook_of(all[i]) = refuse_to_show;
-	}
-	libraries_size = EstimateLibraryStateSpace();
-}
-
-bool
-qdb_begin_guarding(void)
-{
-	if (!is_guarding)
-	{
-		is_guarding = true;
-		qdb_renew_guards();
-	}
-	return is_complete;
-}
-
 void
-qdb_renew_guards(void)
+qdb_renew_guard(void)
 {
-	if (!is_guarding)
-		return;
-	place_guards();
+	(void) check_names();
+	nown_placeholders = count_own_placeholders();
 	was_superuser = is_superuser();
 }
 
@@ -105,34 +136,18 @@ qdb_has_changed_superuser(void)
 	return is_superuser() != was_superuser;
 }
 
-static bool
-has_new_placeholder(void)
-{
-	int			n;
-	struct config_generic **all = qdb_list_settings(&n);
-
-	for (int i = 0; i < n; i++)
-	{
-		if (is_placeholder(all[i]) && !qdb_is_guarded(all[i]) && !has_primary_value(all[i]))
-			return true;
-	}
-	return false;
-}
-
 /*
- * The primary must define such a setting too, even if only the SET clause of a function has named it.  The request may
- * also have read it before it had its guard.
+ * The primary must define a new placeholder too, even if only the SET clause of a function has named it.  A library can
+ * define a setting that the request has then read with this server's value.
  */
 bool
 qdb_has_defined_settings(void)
 {
-	bool		has_new_library = is_guarding && libraries_size != EstimateLibraryStateSpace();
+	int			nbefore = nown_placeholders;
 
-	if (!has_new_library && (!qdb_may_have_changed_settings() || !has_new_placeholder()))
+	if (qdb_may_have_changed_settings())
+		nown_placeholders = count_own_placeholders();
+	if (nown_placeholders == nbefore && (names == NIL || libraries_size == EstimateLibraryStateSpace()))
 		return false;
-	if (is_guarding)
-		place_guards();
-	else
-		(void) qdb_begin_guarding();
-	return true;
+	return !check_names() || nown_placeholders > nbefore;
 }

@@ -12,14 +12,28 @@
 #include "router/backend/split/split.h"
 #include "router/backend/state/custom.h"
 
+/* ---- calls.c ---- */
+
+extern void qdb_watch_calls(void);
+
+/* Is it current_setting() or set_config()?  Before one is executed, the calls that no plan shows must be checked. */
+extern bool qdb_function_names_setting(Oid function);
+extern void qdb_check_stored_calls(void);
+extern void qdb_forget_checked_calls(void);
+
+/* Returns a DomainConstraintState for each constraint of the users' domains. */
+extern List *qdb_load_all_domains(bool prepares);
+
 /* ---- guard.c ---- */
 
-/* Called before a request uses a setting by its name.  Returns false if no request may do so here. */
-extern bool qdb_begin_guarding(void);
-extern bool qdb_is_guarded(struct config_generic *setting);
+/* May a plan call current_setting() with this name, or set_config() if "changes" is true? */
+extern bool qdb_admit_setting(const char *name, bool changes);
+
+/* Until the end of the transaction.  The argument can be NULL. */
+extern bool qdb_may_change_setting(struct config_generic *setting);
 
 /* Called after the session's settings have been applied. */
-extern void qdb_renew_guards(void);
+extern void qdb_renew_guard(void);
 extern bool qdb_has_changed_superuser(void);
 
 /* Called at the end of each request, which is left to the primary if this returns true. */

@@ -14,34 +14,22 @@
 #include "server/session.h"
 
 #include "base/router_pool.h"
-#include "core/router/replica_functions.h"
 
 #define MAX_LOCALS_BYTES	(64 * 1024)
 
 static bool
-may_be_set(struct config_generic *setting)
-{
-	return !qdb_is_guarded(setting) &&
-		((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 || qdb_setting_may_be_local(setting->name));
-}
-
-/* Only a primary of this release gets guards complete, and an older one would not repeat the change. */
-static bool
 is_allowed_change(struct config_generic *setting)
 {
-	return setting->stack->state == GUC_LOCAL && qdb_begin_guarding() && may_be_set(setting);
+	return setting->stack->state == GUC_LOCAL && qdb_may_change_setting(setting);
 }
 
 bool
 qdb_is_allowed_set(const Node *statement)
 {
 	const VariableSetStmt *set = (const VariableSetStmt *) statement;
-	struct config_generic *setting;
 
-	if (!IsA(statement, VariableSetStmt) || !set->is_local || set->kind == VAR_SET_MULTI || !qdb_begin_guarding())
-		return false;
-	setting = qdb_look_up_setting(set->name);
-	return setting != NULL && may_be_set(setting);
+	return IsA(statement, VariableSetStmt) && set->is_local && set->kind != VAR_SET_MULTI &&
+		qdb_may_change_setting(qdb_look_up_setting(set->name));
 }
 
 /* The abort undoes the change, which could otherwise outlast a request that fails on the primary. */

@@ -19,7 +19,6 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_constraint.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_subscription.h"
 #include "miscadmin.h"
@@ -31,12 +30,10 @@
 #include "tcop/pquery.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
-#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
-#include "utils/typcache.h"
 
 #include "base/router_pool.h"
 #include "base/statement/functions.h"
@@ -142,6 +139,7 @@ qdb_become_reader(void)
 	ConfigReloadPending = false;
 	qdb_set_up_yielding(qdb_exit_reader);
 	qdb_watch_progress();
+	qdb_watch_calls();
 	qdb_read_elsewhere = leave_stalled_read;
 	qdb_wait_elsewhere = leave_lock_wait;
 	RegisterSubXactCallback(on_subtransaction, NULL);
@@ -166,7 +164,7 @@ qdb_choose_read_level(void)
 	SetConfigOption("lock_timeout", CppAsString2(LOCK_WAIT_MS), PGC_USERSET, PGC_S_SESSION);
 	if (qdb_read_consistency != QDB_READ_SESSION)
 		SetConfigOption("quantadb.read_consistency", "strict", PGC_USERSET, PGC_S_SESSION);
-	qdb_renew_guards();
+	qdb_renew_guard();
 }
 
 /* Called before a request does any work that the primary would have to repeat.  A strict read is never stale. */
@@ -247,28 +245,6 @@ qdb_check_reader_query(const PlannedStmt *plan)
 	}
 }
 
-/*
- * Input functions and jsonb_populate_record() look for the constraints of a domain when they are called, so a plan
- * does not show those.  Preparing a constraint passes its functions through our hook.
- */
-static void
-prepare_all_domains(void)
-{
-	Relation	catalog = table_open(ConstraintRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&key, Anum_pg_constraint_contypid, BTGreaterEqualStrategyNumber, F_OIDGE,
-				ObjectIdGetDatum(FirstNormalObjectId));
-	scan = systable_beginscan(catalog, ConstraintTypidIndexId, true, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		InitDomainConstraintRef(((Form_pg_constraint) GETSTRUCT(tuple))->contypid, palloc(sizeof(DomainConstraintRef)),
-								CurrentMemoryContext, true);
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-}
-
 /* The primary would not have waited for replay, so that time does not count toward statement_timeout. */
 static void
 extend_timeout(void)
@@ -281,14 +257,18 @@ extend_timeout(void)
 	credited_wait_us = qdb_replay_wait_us;
 }
 
-/* Called after the executor has started.  Parallel workers lack our hooks, and would not check what a function does. */
+/*
+ * Called after the executor has started.  Parallel workers lack our hooks, and would not check what a function does.
+ * Input functions and jsonb_populate_record() look for the constraints of a domain when they are called, so a plan
+ * does not show those.  Preparing a constraint passes its functions through our hook.
+ */
 void
 qdb_check_reader_workers(const PlannedStmt *plan)
 {
 	extend_timeout();
 	if (!plan->parallelModeNeeded)
 		return;
-	prepare_all_domains();
+	(void) qdb_load_all_domains(true);
 	if (calls_user_code)
 		qdb_decline("a function in the parallel query", debug_query_string);
 }
@@ -305,15 +285,16 @@ is_allowed_builtin(Oid function, char volatility)
 
 	if (function < FirstNormalObjectId && volatility == PROVOLATILE_IMMUTABLE)
 		return true;
+	if (qdb_function_names_setting(function))
+	{
+		qdb_check_stored_calls();
+		calls_user_code = true; /* parallel workers load this server's configuration */
+		return true;
+	}
 	symbol = qdb_function_symbol(function);
 	builtin = function < FirstNormalObjectId ? function : fmgr_internal_function(symbol);
 	allowed = OidIsValid(builtin) &&
 		qdb_builtin_runs_on_replica(symbol, builtin == function ? volatility : func_volatile(builtin));
-	if (qdb_builtin_names_setting(symbol))
-	{
-		allowed = qdb_begin_guarding();
-		calls_user_code = true; /* parallel workers have no guards */
-	}
 	pfree(symbol);
 	return allowed;
 }

@@ -72,7 +72,14 @@ qdb_unpack_custom_names(const char *line)
 }
 
 bool
-qdb_primary_has_custom(const struct config_generic *setting)
+qdb_knows_custom_names(void)
+{
+	return is_known;
+}
+
+/* Returns 0 if the primary has no such setting. */
+static char
+primary_mark_of(const char *name)
 {
 	ListCell   *cell;
 
@@ -80,25 +87,20 @@ qdb_primary_has_custom(const struct config_generic *setting)
 	{
 		const char *entry = lfirst(cell);
 
-		if (pg_strcasecmp(entry + 1, setting->name) == 0)
-			return entry[0] == mark_of(setting);
+		if (pg_strcasecmp(entry + 1, name) == 0)
+			return entry[0];
 	}
-	return false;
+	return 0;
 }
 
-/* This assigns no value.  It fails if a library of this server has reserved the prefix. */
 bool
-qdb_create_custom_names(void)
+qdb_primary_has_custom(const struct config_generic *setting)
 {
-	ListCell   *cell;
+	return primary_mark_of(setting->name) == mark_of(setting);
+}
 
-	foreach(cell, entries)
-	{
-		const char *name = (const char *) lfirst(cell) + 1;
-
-		if (qdb_look_up_setting(name) == NULL &&
-			set_config_option(name, "", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SET, false, DEBUG5, false) == 0)
-			return false;
-	}
-	return is_known;
+bool
+qdb_primary_lacks_custom(const char *name)
+{
+	return primary_mark_of(name) == 0;
 }

@@ -18,10 +18,11 @@ extern void qdb_pack_custom_names(StringInfo packed);
 extern void qdb_forget_custom_names(void);
 extern void qdb_unpack_custom_names(const char *line);
 
+/* Has the primary sent its list?  Otherwise it seems to have no custom settings. */
+extern bool qdb_knows_custom_names(void);
+
 /* Does the primary have this setting, and is it a placeholder either on both servers or on neither? */
 extern bool qdb_primary_has_custom(const struct config_generic *setting);
-
-/* Creates a placeholder for each one that is missing here.  Returns false if some may still be missing. */
-extern bool qdb_create_custom_names(void);
+extern bool qdb_primary_lacks_custom(const char *name);
 
 #endif							/* QDB_ROUTER_BACKEND_STATE_CUSTOM_H */
