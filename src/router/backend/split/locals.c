@@ -17,6 +17,13 @@
 
 #define MAX_LOCALS_BYTES	(64 * 1024)
 
+/* BEGIN sets the isolation level like a local setting.  Nothing else can change it here, and reader.c checks it. */
+static bool
+is_changed(const struct config_generic *setting)
+{
+	return setting->stack != NULL && strcmp(setting->name, "transaction_isolation") != 0;
+}
+
 static bool
 is_allowed_change(struct config_generic *setting)
 {
@@ -44,7 +51,7 @@ qdb_check_committed_settings(void)
 	all = qdb_list_settings(&n);
 	for (int i = 0; i < n; i++)
 	{
-		if (all[i]->stack != NULL && !is_allowed_change(all[i]))
+		if (is_changed(all[i]) && !is_allowed_change(all[i]))
 			qdb_decline("a change of the setting", all[i]->name);
 	}
 }
@@ -71,7 +78,7 @@ qdb_pack_locals(QdbBytes *locals)
 	{
 		const char *value;
 
-		if (all[i]->stack == NULL)
+		if (!is_changed(all[i]))
 			continue;
 		if (!is_allowed_change(all[i]) || (all[i]->flags & GUC_REPORT) != 0 || qdb_has_changed_superuser())
 			return false;
