@@ -87,9 +87,7 @@ qdb_pack_locals(QdbBytes *locals)
 						 all[i]->scontext, all[i]->srole, named_role(all[i]), 0);
 	}
 	*locals = (QdbBytes) {(const uint8 *) packed.data, packed.len};
-
-	/* A router of release 0.5.0 would close the link, because it cannot decode such a note. */
-	return packed.len <= (qdb_router_follows ? MAX_LOCALS_BYTES : 0);
+	return packed.len <= MAX_LOCALS_BYTES;
 }
 
 bool
