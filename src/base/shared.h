@@ -29,7 +29,6 @@
 #include "base/problems.h"
 #include "base/stats.h"
 #include "core/drain/progress.h"
-#include "core/election/read_lease.h"
 #include "core/wal/pace.h"
 #include "core/wal/slots.h"
 #include "core/wal/mark.h"
@@ -349,10 +348,6 @@ typedef struct QdbSharedReads
 	uint64		answered;
 	uint64		epoch;
 	XLogRecPtr	lsn;
-	int64		leased_us;		/* when it was asked for, if it has a read lease */
-	pg_atomic_uint64 acknowledged;	/* walreceiver: the most that it has reported as flushed */
-	QdbReadLeases leases;		/* on the primary; the mutex orders them with
-								 * changes of quorum.lsn */
 	ConditionVariable done;		/* also signaled when the primary gets its
 								 * lease */
 	pg_atomic_uint64 wanted_us; /* on the primary: time of the last strict

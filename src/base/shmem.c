@@ -86,7 +86,6 @@ qdb_shmem_startup(void)
 		qdb_init_counters(&qdb_shared->counters);
 		pg_atomic_init_u64(&qdb_shared->replay.wanted_us, 0);
 		pg_atomic_init_u64(&qdb_shared->strict_reads.ticket, 0);
-		pg_atomic_init_u64(&qdb_shared->strict_reads.acknowledged, 0);
 		pg_atomic_init_u64(&qdb_shared->replay.lag_bytes, 0);
 		pg_atomic_init_u64(&qdb_shared->replay.level_us, 0);
 		pg_atomic_init_u64(&qdb_shared->replay.known_until_us, 0);

@@ -43,8 +43,6 @@ typedef enum QdbRule
 	QDB_RULE_LEASE_WAIT,		/* I9: no report while a grant lives */
 	QDB_RULE_LEASE_RESTART,		/* I9: also for grants that were forgotten */
 	QDB_RULE_LEASE_DRIFT,		/* I9: two clocks do not run alike */
-	QDB_RULE_READ_LEASE,		/* I14: the quorum LSN waits for a read lease */
-	QDB_RULE_READ_LEASE_ACK,	/* I14: which an acknowledgment ends */
 	QDB_RULE_LEASES_OVER,		/* I9: the wait after a sleep is skipped only
 								 * if no lease was valid */
 	QDB_RULE_RECORD_ONCE,		/* I9: and only by the first coordinator */

@@ -11,7 +11,7 @@
  *	4	read the replay position r, and wait until the quorum LSN has passed it:
  *		nothing in the snapshot can be taken back by a failover
  *
- * Step 1 reuses the last answer while its read lease is valid, and step 4 does so if that is recent enough.
+ * Step 1 needs an answer that was asked for after the read began.  Step 4 can use any answer that reaches r.
  *
  * Positions compare only along one history.  So each answer counts only if
  * it is of the epoch that this node follows, with histories matched (I3).
@@ -125,21 +125,18 @@ ask(Wait *wait, const char *detail, XLogRecPtr *lsn)
 	return answered && epoch == followed_epoch() ? epoch : 0;
 }
 
-/* Returns the epoch of this node's last answer, or 0 if it is useless.  *is_current: the primary would repeat it. */
-static uint64
-recall_answer(XLogRecPtr *lsn, bool *is_current)
+/* Does the last answer that any session has received show this position to be on a quorum? */
+static bool
+is_confirmed(XLogRecPtr position)
 {
-	QdbSharedReads *reads = &qdb_shared->strict_reads;
 	uint64		epoch;
-	int64		leased_us;
+	XLogRecPtr	lsn;
 
 	SpinLockAcquire(&qdb_shared->mutex);
-	epoch = reads->epoch;
-	*lsn = reads->lsn;
-	leased_us = reads->leased_us;
+	epoch = qdb_shared->strict_reads.epoch;
+	lsn = qdb_shared->strict_reads.lsn;
 	SpinLockRelease(&qdb_shared->mutex);
-	*is_current = qdb_read_lease_is_valid(leased_us, *lsn, pg_atomic_read_u64(&reads->acknowledged), qdb_now_us());
-	return epoch == followed_epoch() ? epoch : 0;
+	return epoch != 0 && position <= lsn && epoch == followed_epoch();
 }
 
 static void
@@ -183,11 +180,8 @@ qdb_begin_strict_read(TransactionId xmin)
 	while (RecoveryInProgress())
 	{
 		XLogRecPtr	lsn;
-		bool		is_current;
-		uint64		epoch = recall_answer(&lsn, &is_current);
+		uint64		epoch = ask(&wait, detail, &lsn);
 
-		if (epoch == 0 || !is_current)
-			epoch = ask(&wait, detail, &lsn);
 		if (epoch != 0 && replay_answer(&wait, epoch, lsn, xmin))
 			return lsn;
 		pause_asking(&wait, detail);
@@ -202,10 +196,9 @@ qdb_finish_strict_read(XLogRecPtr known)
 	static const char detail[] = "This node has replayed WAL that a quorum has not yet confirmed.";
 	XLogRecPtr	shown = GetCurrentReplayRecPtr(NULL);
 	XLogRecPtr	lsn;
-	bool		is_current;
 	Wait		wait;
 
-	if (shown <= known || (recall_answer(&lsn, &is_current) != 0 && shown <= lsn))
+	if (shown <= known || is_confirmed(shown))
 		return;
 	wait = begin_wait();
 	while (RecoveryInProgress())

@@ -160,15 +160,6 @@ run "a_primary_unlocks_as_it_steps_down" violated "-DEARLY_UNLOCK"
 run "a_replay_compares_only_responses" violated "-DNO_DIGEST"
 run "a_replay_reuses_a_lost_id" violated "-DNO_ADVANCE"
 
-model=read_lease
-run "read_lease" holds ""
-exhaustive "read_lease_with_two_replicas" holds "-DREPLICAS=2"
-run "the_quorum_ignores_a_read_lease" violated "-DNO_HOLD"
-exhaustive "another_replica_passes_a_read_lease" violated "-DREPLICAS=2 -DONLY_COMMITS"
-run "a_read_lease_outlasts_an_acknowledgment" violated "-DLATE_END"
-run "a_read_lease_counts_from_its_answer" violated "-DFROM_ANSWER"
-run "the_next_primary_ignores_a_read_lease" violated "-DEARLY_OPENING"
-
 model=auto
 blocks="-DBLOCKS -DSESSIONS=1 -DREPLICAS=1"
 run "auto" holds ""

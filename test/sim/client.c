@@ -177,62 +177,6 @@ poll_read(SimNode * node, uint64 k, uint64 serial)
 	}
 }
 
-static bool
-has_read_lease(SimNode * node)
-{
-	QdbSharedReads *reads = &node->shared->strict_reads;
-
-	return reads->epoch != 0 && reads->epoch == followed_epoch(node) &&
-		qdb_read_lease_is_valid(reads->leased_us, reads->lsn, pg_atomic_read_u64(&reads->acknowledged),
-			sim_node_time(node));
-}
-
-bool
-sim_read_under_lease(SimNode * node)
-{
-	SimRead		read;
-
-	if (!node->server_up || node->stopped || !node->in_recovery)
-		return false;
-	if (!has_read_lease(node))
-	{
-		draw_ticket(node, &read);
-		return false;
-	}
-
-	/* At any other position, the read would have to wait. */
-	if (sim_lsn(node->applied) == node->shared->strict_reads.lsn)
-		sim_check_read(node, node->applied, sim.ghost.ncommitted, "replica");
-	return true;
-}
-
-/* Reads come in bursts, because only frequent ones get read leases. */
-static void
-read_on_replica(SimNode * node, uint64 unused, uint64 unused2)
-{
-	SimRead    *read = sim.readers;
-
-	while (read < sim.readers + SIM_MAX_READS && read->used)
-		read++;
-	if (read == sim.readers + SIM_MAX_READS || !node->server_up || node->stopped || !node->in_recovery)
-		return;
-	if (sim_chance(60))
-		sim_later(sim_below(QDB_READ_LEASE_US), read_on_replica, node, 0, 0);
-	*read = (SimRead)
-	{
-		.used = true,.serial = ++sim.next_serial,.life = node->life,
-			.acked = sim.ghost.ncommitted,.deadline_us = sim.now_us + 200 * SIM_MS
-	};
-	if (has_read_lease(node))
-	{
-		read->known = node->shared->strict_reads.lsn;
-		read->step = 1;
-	}
-	else
-		draw_ticket(node, read);
-	sim_later(read->step == 1 ? 0 : POLL_US, poll_read, node, read - sim.readers, read->serial);
-}
-
 static void
 read_something(SimNode * unused, uint64 a, uint64 b)
 {
@@ -249,7 +193,19 @@ read_something(SimNode * unused, uint64 a, uint64 b)
 			sim_later(sim_chance(90) ? 50 : sim_below(50 * SIM_MS), finish_primary_read, node, n, sim.ghost.ncommitted);
 		return;
 	}
-	read_on_replica(node, 0, 0);
+	for (int k = 0; k < SIM_MAX_READS; k++)
+	{
+		if (sim.readers[k].used)
+			continue;
+		sim.readers[k] = (SimRead)
+		{
+			.used = true,.serial = ++sim.next_serial,.life = node->life,
+				.acked = sim.ghost.ncommitted,.deadline_us = sim.now_us + 200 * SIM_MS
+		};
+		draw_ticket(node, &sim.readers[k]);
+		sim_later(POLL_US, poll_read, node, k, sim.readers[k].serial);
+		return;
+	}
 }
 
 void

@@ -61,7 +61,6 @@ const char *const sim_family_names[SIM_NFAMILIES] = {
 	[SIM_DRAINED] = "drained",
 	[SIM_BRIDGE] = "bridge",
 	[SIM_CHAIN] = "chain",
-	[SIM_LEASED_READS] = "leased_reads",
 	[SIM_REPLACED] = "replaced",
 	[SIM_RAFT_DAMAGE] = "raft_damage",
 	[SIM_LISTED] = "listed",
@@ -134,7 +133,6 @@ sim_family_of_rule(int rule)
 		[QDB_RULE_DURABLE_CHANGE] = SIM_LAST_VOTER,
 		[QDB_RULE_LAST_EPOCH] = SIM_LONGER_OLD_WAL,
 		[QDB_RULE_LEASE_RESTART] = SIM_FORGOTTEN_LEASE,
-		[QDB_RULE_READ_LEASE] = SIM_LEASED_READS,
 		[QDB_RULE_LEASES_OVER] = SIM_SLEPT_LEASE,
 		[QDB_RULE_RECORD_ONCE] = SIM_SLEPT_LEASE,
 		[QDB_RULE_RECORD_NEXT_BOOT] = SIM_SLEPT_LEASE,
@@ -195,8 +193,6 @@ sim_directed_profile(SimProfile * p)
 		p->voters = 5;
 		p->length_us = (p->family == SIM_BRIDGE ? 12 : 19) * SIM_SECOND;
 	}
-	else if (p->family == SIM_LEASED_READS)
-		sim_omit_faults(p);
 	else if (p->family == SIM_LISTED)
 		p->spares = 2;
 	else if (p->family == SIM_SLEPT_LEASE)
@@ -1285,30 +1281,6 @@ partial_partition(void)
 	return 0;
 }
 
-/* I14.  Whenever a standby has a read lease, its WAL is delayed.  The other one completes the majority meanwhile. */
-static int64
-leased_reads(void)
-{
-	switch (script.step)
-	{
-		case 0:
-			return find_actors() ? go_on(POLL_US) : POLL_US;
-		case 1:
-			if (sim_read_under_lease(script.other[0]))
-			{
-				script.who = script.other[0];
-				if (!sim_is_cut(SIM_STREAMS, script.holder->index, script.who->index))
-					sim_cut(SIM_STREAMS, script.holder->index, script.who->index, 2 * QDB_READ_LEASE_US);
-			}
-			if (!lasts(SIM_SECOND))
-				return SIM_MS;
-			if (script.who == NULL)
-				sim_violation("liveness", "%s gets no read lease", script.other[0]->host);
-			return 0;
-	}
-	return 0;
-}
-
 static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_OLD_PROMISE] = old_promise,
 	[SIM_LATE_REPLAY] = late_replay,
@@ -1336,7 +1308,6 @@ static int64 (*const families[SIM_NFAMILIES]) (void) = {
 	[SIM_DRAINED] = drained,
 	[SIM_BRIDGE] = partial_partition,
 	[SIM_CHAIN] = partial_partition,
-	[SIM_LEASED_READS] = leased_reads,
 };
 
 static void

@@ -88,10 +88,6 @@ lean_towards(SimProfile * p, int rule)
 				p->crashes = p->pauses = p->bad_network = p->moves = p->clones = false;
 			}
 			break;
-		case QDB_RULE_READ_LEASE_ACK:
-			p->disks = true;
-			p->wild_clocks = p->no_reads = p->bad_network = false;
-			break;
 		case SIM_RULE_FORGET_ACKS:
 			p->clones = true;
 			break;

@@ -78,8 +78,6 @@ static const struct
 	[QDB_RULE_LEASE_WAIT] = {"lease_wait"},
 	[QDB_RULE_LEASE_RESTART] = {"lease_over_a_restart"},
 	[QDB_RULE_LEASE_DRIFT] = {"lease_drift",.rare = true},
-	[QDB_RULE_READ_LEASE] = {"read_lease_holds_the_quorum"},
-	[QDB_RULE_READ_LEASE_ACK] = {"ack_ends_a_read_lease"},
 	[QDB_RULE_LEASES_OVER] = {"sleep_with_leases_over"},
 	[QDB_RULE_RECORD_ONCE] = {"sleep_record_counts_once"},
 	/* The simulator's unlink() is durable, so a record reaches a later boot only if it is not removed. */

@@ -62,13 +62,6 @@ add_setting(const char *name, int64 value)
 	add_command(&command);
 }
 
-/* They need the current cluster version, as a witness does. */
-static bool
-has_read_leases(void)
-{
-	return sim.profile.family == SIM_LEASED_READS || (sim.profile.family == SIM_UNDIRECTED && sim.seed % 2 == 0);
-}
-
 /* The log that all first voters have: who they are, and how they are set up. */
 static void
 make_first_log(int voters)
@@ -100,7 +93,7 @@ make_first_log(int voters)
 		bool		witness = sim.profile.witness && i == 2;
 
 		memset(&command, 0, sizeof(command));
-		if (witness || (i == 2 && has_read_leases()))
+		if (witness)
 		{
 			command.type = QDB_CMD_LEVEL;
 			command.number = QDB_LEVEL;

@@ -429,7 +429,6 @@ typedef enum SimFamily
 	SIM_DRAINED,				/* one standby is drained, or both are */
 	SIM_BRIDGE,					/* one voter of five still reaches the primary */
 	SIM_CHAIN,					/* and only one other voter reaches that one */
-	SIM_LEASED_READS,			/* a replica with a read lease gets no WAL */
 	SIM_REPLACED,				/* voters return with empty disks (repair.c) */
 	SIM_RAFT_DAMAGE,			/* raft_damage.c */
 	SIM_LISTED,					/* votes follow quantadb.voters (repair.c) */
@@ -697,9 +696,6 @@ extern unsigned sim_snapshot_threshold(void);
 /* ---- client.c ---- */
 extern void sim_clients_begin(void);
 extern void sim_released(SimNode * node);
-
-/* Makes a strict read on a replica and returns true if that has a read lease.  Otherwise only asks the primary. */
-extern bool sim_read_under_lease(SimNode * node);
 
 /* Through the mailbox of a node, as a backend does; false: no room. */
 extern bool sim_request(SimNode * node, const QdbCommand *command);

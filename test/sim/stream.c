@@ -423,9 +423,6 @@ count_and_release(SimNode * node)
 		};
 	}
 	flush = qdb_within_own_flush(qdb_quorum_lsn(state, acks, n), own);
-	if (flush > quorum.lsn &&
-		qdb_end_read_leases(&shared->strict_reads.leases, quorum.lsn, acks, n, sim_node_time(node)) != 0)
-		flush = quorum.lsn;
 	if (!state->settings.async && flush < node->released)
 		membership = before.membership;
 	qdb_quorum_advance(&quorum, node->seat_epoch, flush, membership);
@@ -671,8 +668,6 @@ send_ack(SimNode * node)
 	ack.n = r->flushed;
 	ack.apply = Min(node->applied, r->flushed);
 	sim_check_ack(node, sim.nodes[c->source], Min(r->flushed, r->written));
-	if (sim_lsn(ack.n) > pg_atomic_read_u64(&node->shared->strict_reads.acknowledged))
-		pg_atomic_write_u64(&node->shared->strict_reads.acknowledged, sim_lsn(ack.n));
 	post(c, false, &ack);
 	if (sim.profile.family == SIM_OLD_ACKS)
 		keep_ack(node, c->source, &ack);

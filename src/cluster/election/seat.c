@@ -182,7 +182,7 @@ propose_gate(const QdbGrant *grant)
 {
 	QdbCommand	command;
 
-	if (qdb_co.now_us < next_gate_us || !qdb_former_read_leases_are_over(qdb_co.epoch_seen_us, qdb_now_us()))
+	if (qdb_co.now_us < next_gate_us)
 		return;
 	if (!secure_next_boot(grant))
 	{

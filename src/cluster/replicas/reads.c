@@ -8,7 +8,6 @@
  * was drawn before it left, so many sessions cost one round trip.  The holder
  * answers only while its lease lives, and reads its quorum LSN before it looks
  * at the lease: no later primary has acknowledged anything by then (I9, I14).
- * An answer with a read lease also serves later reads (core/election/read_lease.h).
  *
  * Process: coordinator.
  *
@@ -28,22 +27,6 @@
 
 static uint64 asked = 0;		/* newest ticket that was sent */
 static int64 asked_us = 0;
-static bool is_asking = false;
-static int64 round_trip_us = 0;
-
-/* The quorum LSN may have advanced since it was read. */
-static bool
-grant_read_lease(uint64 member, XLogRecPtr lsn)
-{
-	int64		now = qdb_now_us();
-	bool		granted;
-
-	SpinLockAcquire(&qdb_shared->mutex);
-	granted = pg_atomic_read_u64(&qdb_shared->quorum.lsn) == lsn &&
-		qdb_grant_read_lease(&qdb_shared->strict_reads.leases, member, now);
-	SpinLockRelease(&qdb_shared->mutex);
-	return granted;
-}
 
 /* The holder's side. */
 void
@@ -68,10 +51,8 @@ qdb_receive_read_request(QdbPeer *peer, const QdbFrame *frame)
 	read.lsn = lsn;
 	read.ok = qdb_shared->seat.open_epoch == read.epoch && read.epoch != 0 &&
 		pg_atomic_read_u64(&qdb_shared->quorum.epoch) == read.epoch && qdb_lease_alive();
-	if (!read.ok || read.asked_us == 0 || read.acknowledged != lsn || !grant_read_lease(peer->member, lsn))
-		read.asked_us = 0;
 
-	/* Only a whole turn asks the voters for the primary's own lease. */
+	/* Only a whole turn asks the voters for the lease. */
 	if (!read.ok)
 		qdb_wake_coordinator();
 	if (qdb_read_answer_encode(&read, buf, &length))
@@ -95,28 +76,11 @@ qdb_receive_read_answer(QdbPeer *peer, const QdbFrame *frame)
 		qdb_shared->strict_reads.answered = read.ticket;
 		qdb_shared->strict_reads.epoch = read.ok ? read.epoch : 0;
 		qdb_shared->strict_reads.lsn = read.lsn;
-		qdb_shared->strict_reads.leased_us = read.asked_us == asked_us ? asked_us : 0;
 	}
 	SpinLockRelease(&qdb_shared->mutex);
 	if (read.ticket == asked)
-	{
-		is_asking = false;
-		round_trip_us = qdb_now_us() - asked_us;
-	}
+		asked_us = 0;
 	ConditionVariableBroadcast(&qdb_shared->strict_reads.done);
-}
-
-/* Only an acknowledgment to the primary itself can end a read lease. */
-static bool
-wants_read_lease(const QdbGrant *grant, int64 now)
-{
-	bool		is_direct;
-
-	SpinLockAcquire(&qdb_shared->mutex);
-	is_direct = qdb_shared->receiver.epoch == grant->epoch && qdb_shared->receiver.member == grant->holder;
-	SpinLockRelease(&qdb_shared->mutex);
-	return is_direct && qdb_co.state->level >= QDB_READ_LEASE_LEVEL &&
-		qdb_read_lease_is_useful(now - asked_us, round_trip_us);
 }
 
 void
@@ -124,7 +88,6 @@ qdb_ask_for_reads(void)
 {
 	const QdbGrant *grant = qdb_current_grant(qdb_co.state);
 	uint64		ticket = pg_atomic_read_u64(&qdb_shared->strict_reads.ticket);
-	int64		now = qdb_now_us();
 	uint64		answered;
 	QdbRead		read = {.ticket = ticket};
 	uint8		buf[QDB_PEER_MAX_BYTES];
@@ -133,20 +96,15 @@ qdb_ask_for_reads(void)
 	SpinLockAcquire(&qdb_shared->mutex);
 	answered = qdb_shared->strict_reads.answered;
 	SpinLockRelease(&qdb_shared->mutex);
-	if (grant == NULL || ticket <= answered || (is_asking && now - asked_us < ASK_AGAIN_US) || !RecoveryInProgress())
+	if (grant == NULL || ticket <= answered || !RecoveryInProgress() ||
+		(asked_us != 0 && qdb_now_us() - asked_us < ASK_AGAIN_US))
 		return;
 	read.epoch = grant->epoch;
-	if (wants_read_lease(grant, now))
-	{
-		read.asked_us = now;
-		read.acknowledged = pg_atomic_read_u64(&qdb_shared->strict_reads.acknowledged);
-	}
 	if (!qdb_read_request_encode(&read, buf, &length) ||
 		!qdb_mesh_send(grant->holder, QDB_FRAME_READ_REQUEST, buf, length))
 		return;
 	asked = ticket;
-	asked_us = now;
-	is_asking = true;
+	asked_us = qdb_now_us();
 }
 
 /* Called when the latch has been set.  Has a strict read begun since the last call? */

@@ -180,17 +180,6 @@ qdb_heartbeat_decode(const uint8_t *buf, uint32_t len, QdbHeartbeat *beat)
 	return qdb_decode(walk_heartbeat, buf, len, beat, sizeof(*beat));
 }
 
-/* Returns false if the message is not about a lease. */
-static bool
-walk_read_lease(QdbWalker *w, QdbRead *read)
-{
-	if (w->writing ? read->asked_us == 0 : w->reader.pos == w->reader.size)
-		return false;
-	qdb_walk_i64(w, &read->asked_us);
-	w->bad |= read->asked_us == 0;
-	return true;
-}
-
 static void
 walk_read_request(QdbWalker *w, void *fields)
 {
@@ -198,8 +187,6 @@ walk_read_request(QdbWalker *w, void *fields)
 
 	qdb_walk_u64(w, &read->ticket);
 	qdb_walk_u64(w, &read->epoch);
-	if (walk_read_lease(w, read))
-		qdb_walk_u64(w, &read->acknowledged);
 }
 
 bool
@@ -223,7 +210,6 @@ walk_read_answer(QdbWalker *w, void *fields)
 	qdb_walk_u64(w, &read->epoch);
 	qdb_walk_bool(w, &read->ok);
 	qdb_walk_u64(w, &read->lsn);
-	(void) walk_read_lease(w, read);
 }
 
 bool

@@ -130,10 +130,6 @@ typedef struct QdbRead
 	uint64_t	epoch;
 	bool		ok;				/* under a live lease */
 	uint64_t	lsn;
-
-	/* Since cluster version 7.  A request with this time asks for a read lease, and an answer with it grants one. */
-	int64_t		asked_us;		/* by the replica's clock; 0 if absent */
-	uint64_t	acknowledged;	/* by the replica; only in such a request */
 } QdbRead;
 
 /* PROPOSE; the command stands in the bytes that were decoded. */

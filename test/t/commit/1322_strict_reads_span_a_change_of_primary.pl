@@ -1,5 +1,5 @@
-# Two replicas read so often that they have read leases, while the primary changes.  No strict read misses a commit
-# that was acknowledged before it, or that another strict read has shown.
+# Two replicas read without a pause while the primary changes.  No strict read misses a commit that was acknowledged
+# before it, or that another strict read has shown.
 use strict;
 use warnings;
 use List::Util qw(max);
