@@ -21,6 +21,7 @@
 #include "replication/walreceiver.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
+#include "storage/pmsignal.h"
 #include "storage/shmem.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -68,6 +69,7 @@ MemoryContext CurrentMemoryContext;
 MemoryContext TopMemoryContext;
 volatile sig_atomic_t ConfigReloadPending = false;
 volatile sig_atomic_t InterruptPending = false;
+volatile sig_atomic_t postmaster_possibly_dead = true;
 LWLockPadded *MainLWLockArray;
 int			XLogArchiveMode = ARCHIVE_MODE_OFF;
 

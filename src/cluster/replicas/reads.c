@@ -17,6 +17,7 @@
 
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
+#include "storage/pmsignal.h"
 
 #include "cluster/peers/peers.h"
 #include "cluster/replicas/replicas.h"
@@ -27,6 +28,17 @@
 
 static uint64 asked = 0;		/* newest ticket that was sent */
 static int64 asked_us = 0;
+
+/*
+ * Like qdb_lease_alive(), without its system call.  The postmaster's death can make unconfirmed commits visible to a
+ * backend, but does not change the quorum LSN.  This process gives up the lease before it reports that death (I9).
+ */
+static bool
+has_lease(void)
+{
+	return qdb_may_write() && qdb_now_us() < (int64) pg_atomic_read_u64(&qdb_shared->seat.lease_until) &&
+		PostmasterIsAlive();
+}
 
 /* The holder's side. */
 void
@@ -50,7 +62,7 @@ qdb_receive_read_request(QdbPeer *peer, const QdbFrame *frame)
 	pg_memory_barrier();		/* the LSN before the lease */
 	read.lsn = lsn;
 	read.ok = qdb_shared->seat.open_epoch == read.epoch && read.epoch != 0 &&
-		pg_atomic_read_u64(&qdb_shared->quorum.epoch) == read.epoch && qdb_lease_alive();
+		pg_atomic_read_u64(&qdb_shared->quorum.epoch) == read.epoch && has_lease();
 
 	/* Only a whole turn asks the voters for the lease. */
 	if (!read.ok)
