@@ -198,10 +198,10 @@ qdb_finish_strict_read(XLogRecPtr known)
 	XLogRecPtr	lsn;
 	Wait		wait;
 
-	if (shown <= known || is_confirmed(shown))
+	if (shown <= known)
 		return;
 	wait = begin_wait();
-	while (RecoveryInProgress())
+	while (RecoveryInProgress() && !is_confirmed(shown))
 	{
 		if (ask(&wait, detail, &lsn) != 0 && lsn >= shown)
 			return;
