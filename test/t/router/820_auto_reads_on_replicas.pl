@@ -175,6 +175,32 @@ $c->becomes(\&sleepers, '0 0 0', 'pg_terminate_backend() ends a query on a repli
 close(sleep_on_replica('client_connection_check_interval = 100')->{socket});
 $c->becomes(\&sleepers, '0 0 0', 'and so does client_connection_check_interval');
 
+# Only the primary prepares an INSERT, so the block moves with the request that uses its portal again.
+sub use_portal_again
+{
+	my ($session) = @_;
+	$session->put(parse('', 'INSERT INTO log VALUES (0)'), message('D', "P\0"), message('E', "\0\0\0\0\0"), sync);
+	my @messages;
+	while (my ($type, $body) = QuantaProtocol::read_message($session->{socket}, time + 90))
+	{
+		push @messages, $type eq 'T' ? 'T:' . unpack('H*', $body) : $session->word($type, $body);
+		last if $type eq 'Z';
+	}
+	$session->sql('ROLLBACK');
+	return "@messages";
+}
+
+my ($mover, $stayer) = (QuantaAuto->new($c, 1), QuantaSession->new($c, 1));
+my $binary = message('B', "\0\0" . pack('n*', 0, 0, 1, 1));
+for my $sql (q{SELECT x, 'a'::varchar(3) AS v FROM t ORDER BY -x}, 'SELECT FROM t', 'SET LOCAL row_security = on')
+{
+	$marks++;
+	my $request = parse('', "$sql --m$marks") . $binary . message('E', "\0\0\0\0\0") . sync;
+	$mover->on_replica("m$marks", query('BEGIN'), $request);
+	$stayer->put($_)->answer for query('BEGIN'), $request;
+	is(use_portal_again($mover), use_portal_again($stayer), "a finished portal moves with its block: $sql");
+}
+
 $s->sql("SELECT pg_advisory_$_(1)") for qw(lock unlock);
 is(QuantaAuto->counts($c, 1)->{lock}, 2, 'advisory locks are not counted as reads');
 
