@@ -398,7 +398,7 @@ same_reading(QdbReading a, QdbReading b)
 {
 	return a.position.timeline == b.position.timeline && a.position.lsn == b.position.lsn &&
 		a.confirmed == b.confirmed && a.start == b.start && a.access == b.access && a.has_queried == b.has_queried &&
-		same_bytes(a.relations, b.relations) && same_bytes(a.locals, b.locals);
+		same_bytes(a.relations, b.relations) && same_bytes(a.locals, b.locals) && same_bytes(a.portal, b.portal);
 }
 
 static void
@@ -422,6 +422,8 @@ the_notes_of_a_stand_in_survive_a_round_trip(void)
 
 		if (flag == 2)
 			sent.reading.locals = BYTES("role");
+		if (flag == 1)
+			sent.reading.portal = BYTES("rows");
 		got = round_trip((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in = sent});
 		CHECK(got.stand_in.purpose == sent.purpose && got.stand_in.status == sent.status);
 		CHECK(got.stand_in.is_alone == sent.is_alone && got.stand_in.is_unrepeatable == sent.is_unrepeatable);

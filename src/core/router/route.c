@@ -172,10 +172,11 @@ walk_reading(QdbWalker *w, QdbReading *reading)
 	qdb_walk_u8(w, &reading->access);
 	qdb_walk_bool(w, &reading->has_queried);
 	walk_sized(w, &reading->relations);
-	if (has_tail(w, reading->locals.length > 0))
+	if (has_tail(w, reading->locals.length > 0 || reading->portal.length > 0))
 	{
 		walk_sized(w, &reading->locals);
-		w->bad |= reading->locals.length == 0;
+		walk_sized(w, &reading->portal);
+		w->bad |= reading->locals.length == 0 && reading->portal.length == 0;
 	}
 	w->bad |= reading->access > QDB_ACCESS_READ_WRITE || reading->relations.length % sizeof(uint32_t) != 0;
 }

@@ -269,7 +269,10 @@ typedef struct QdbReading
 	bool		has_queried;
 	QdbBytes	relations;		/* OIDs, in the byte order of the machine; outside
 								 * a block, those that the request has named */
-	QdbBytes	locals;			/* packed by backend/split/locals.c; omitted if empty, as for release 0.5.0 */
+
+	/* Packed by locals.c and portal.c in backend/split.  Omitted if both are empty, as for release 0.5.0. */
+	QdbBytes	locals;
+	QdbBytes	portal;
 } QdbReading;
 
 typedef enum QdbTurnKind

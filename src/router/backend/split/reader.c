@@ -366,7 +366,8 @@ describe_block(QdbReading *reading)
 	StringInfoData relations;
 	ListCell   *cell;
 
-	if (XactIsoLevel != XACT_READ_COMMITTED || qdb_has_open_cursor() || !qdb_pack_locals(&reading->locals))
+	if (XactIsoLevel != XACT_READ_COMMITTED || qdb_has_open_cursor() || !qdb_pack_locals(&reading->locals) ||
+		!qdb_pack_portal(&reading->portal))
 		return false;
 	initStringInfo(&relations);
 	foreach(cell, qdb_list_locked_relations())

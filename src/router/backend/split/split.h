@@ -60,6 +60,14 @@ extern void qdb_watch_progress(void);
 extern void qdb_note_progress(const PlannedStmt *plan);
 extern QdbBytes qdb_finish_progress(char status);
 
+/* ---- portal.c ---- */
+
+/* On a replica.  Returns false if the block must not stay there. */
+extern bool qdb_pack_portal(QdbBytes *bytes);
+
+/* On the primary, in the block. */
+extern void qdb_restore_portal(QdbBytes packed);
+
 /* ---- reader.c: in the backend on a replica ---- */
 
 /* Set once the login is complete, so a login trigger is not restricted. */

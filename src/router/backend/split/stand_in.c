@@ -370,6 +370,7 @@ continue_block(const QdbReading *reading)
 	if (!follow_block(reading))
 		note_missing_locks(reading);
 	end_request();
+	qdb_restore_portal(reading->portal);
 	if (!qdb_restore_locals(reading->locals))
 	{
 		qdb_forbid_replay(INVALID);
