@@ -192,7 +192,8 @@ the_routers_of_a_node_have_one_floor(void)
 static void
 exclusive_locks_are_found(void)
 {
-	static QdbLockLog log;
+	QdbLoggedLock ring[16];
+	QdbLockLog	log = {.size = 16,.ring = ring};
 
 	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 0}));
 	qdb_log_lock(&log, (QdbLoggedLock) {1, 7, 100});
@@ -201,7 +202,7 @@ exclusive_locks_are_found(void)
 	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 101}));
 	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {2, 7, 0}));
 	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 9, 0}));
-	for (int i = 0; i < QDB_LOGGED_LOCKS; i++)
+	for (uint64_t i = 0; i < log.size; i++)
 		qdb_log_lock(&log, (QdbLoggedLock) {1, 8, 200});
 	CHECK(qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 100}));
 	CHECK(!qdb_was_locked_since(&log, (QdbLoggedLock) {1, 7, 201}));

@@ -11,11 +11,11 @@
 void
 qdb_log_lock(QdbLockLog *log, QdbLoggedLock lock)
 {
-	uint64_t	last = log->count > 0 ? log->ring[(log->count - 1) % QDB_LOGGED_LOCKS].lsn : 0;
+	uint64_t	last = log->count > 0 ? log->ring[(log->count - 1) % log->size].lsn : 0;
 
 	if (lock.lsn < last)
 		lock.lsn = last;
-	log->ring[log->count++ % QDB_LOGGED_LOCKS] = lock;
+	log->ring[log->count++ % log->size] = lock;
 }
 
 bool
@@ -23,9 +23,9 @@ qdb_was_locked_since(const QdbLockLog *log, QdbLoggedLock wanted)
 {
 	for (uint64_t age = 1; age <= log->count; age++)
 	{
-		const QdbLoggedLock *lock = &log->ring[(log->count - age) % QDB_LOGGED_LOCKS];
+		const QdbLoggedLock *lock = &log->ring[(log->count - age) % log->size];
 
-		if (age > QDB_LOGGED_LOCKS)
+		if (age > log->size)
 			return true;
 		if (lock->lsn < wanted.lsn)
 			return false;

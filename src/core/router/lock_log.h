@@ -11,8 +11,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define QDB_LOGGED_LOCKS	4096
-
 typedef struct QdbLoggedLock
 {
 	uint32_t	database;
@@ -25,7 +23,8 @@ typedef struct QdbLoggedLock
 typedef struct QdbLockLog
 {
 	uint64_t	count;			/* including those that have been overwritten */
-	QdbLoggedLock ring[QDB_LOGGED_LOCKS];
+	uint64_t	size;
+	QdbLoggedLock *ring;
 } QdbLockLog;
 
 extern void qdb_log_lock(QdbLockLog *log, QdbLoggedLock lock);

@@ -15,6 +15,7 @@
  */
 #include "router/backend/split/split.h"
 
+#include "access/twophase.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
@@ -41,22 +42,32 @@ typedef struct Commits
 static Commits *commits = NULL;
 static pg_atomic_uint64 *own_commit = NULL; /* while it is set */
 
+/* No transaction may overflow the log.  The server's lock table can exceed its nominal size, but not by this much. */
+static Size
+count_logged_locks(void)
+{
+	return add_size(4096, mul_size(max_locks_per_xact, 4 * ((Size) MaxBackends + max_prepared_xacts)));
+}
+
 void
 qdb_commits_shmem(bool starts)
 {
 	Size		size = offsetof(Commits, committing) + MaxBackends * sizeof(pg_atomic_uint64);
 	bool		is_new;
+	QdbLoggedLock *ring;
 
+	ring = qdb_use_shmem("quantadb exclusive locks", mul_size(count_logged_locks(), sizeof(*ring)), starts, &is_new);
 	commits = qdb_use_shmem("quantadb commits in progress", size, starts, &is_new);
 	if (!is_new)
 		return;
 	SpinLockInit(&commits->mutex);
+	commits->locks = (QdbLockLog) {.size = count_logged_locks(),.ring = ring};
 	pg_atomic_init_u64(&commits->unconfirmed, 0);
 	for (int i = 0; i < MaxBackends; i++)
 		pg_atomic_init_u64(&commits->committing[i], 0);
 }
 
-/* The log is short, so it omits what no block has read as a table on a replica, and what has been dropped. */
+/* The log omits what no block has read as a table on a replica, and what has been dropped. */
 static bool
 is_worth_logging(Oid relation)
 {
