@@ -4,8 +4,8 @@
  *
  * One session reads a table on a replica, in blocks that end there or continue on the primary.  Its router and its
  * backend on the primary exchange notes, which arrive in order after any delay.  Commands lock the table exclusively,
- * and then commit or abort.  A drain waits for open blocks.  auto.pml has the positions, and what happens if a router
- * does not answer.
+ * and then commit or abort.  The replica can replay that before the lock is released.  A drain waits for open blocks.
+ * auto.pml has the positions, and what happens if a router does not answer.
  *
  * While the client has a block that has read the table, no command may get the lock and no drain may end.  A command
  * may be refused the lock only for a block that the client has, or for a request in progress.  No block may begin
@@ -15,6 +15,7 @@
  *	NO_RECALL		a command does not wait for the router's answer
  *	NO_DRAIN_RECALL	a drain does not
  *	EMPTY_ANSWER	that answer does not name the open block
+ *	NO_WAIT			the backend does not wait for the lock of a transaction that is ending
  *	NO_CHECK		a recalled router relays a response without asking
  *	UNCHECKED_END	it does so if the response ends a block
  *	NO_LOG			the check ignores the log of exclusive locks
@@ -37,6 +38,7 @@ byte		lock_position;
 byte		logged;					/* the record of the last lock that was committed */
 byte		visible;
 bool		has_exclusive_lock;
+bool		is_ending;				/* its holder has written its last record */
 bool		draining;
 bool		blocks_new;
 bool		drained;
@@ -92,15 +94,23 @@ end:
 #endif
 		if
 		:: atomic { stands -> assert(has_block || stage != idle) }; announced--		/* NOWAIT or lock_timeout */
-		:: atomic { !stands -> assert(!IS_OPEN); has_exclusive_lock = true; wal_end++ }
+		:: atomic { !stands && !has_exclusive_lock -> assert(!IS_OPEN); has_exclusive_lock = true; wal_end++ }
 			atomic { lock_position = wal_end; announced-- }
 			atomic {
 				if
 				:: logged = wal_end; visible = wal_end + 1
 				:: skip
 				fi;
-				wal_end++; has_exclusive_lock = false }
+				wal_end++; is_ending = true }
 		fi
+	od
+}
+
+active proctype holder()
+{
+end:
+	do
+	:: atomic { is_ending -> is_ending = false; has_exclusive_lock = false }
 	od
 }
 
@@ -140,6 +150,9 @@ end:
 	do
 	:: atomic { wanted && exposed && nfull(down) -> wanted = false; down ! recall, true, 0 }
 	:: up ? kind, block, position ->
+#ifndef NO_WAIT
+		kind == check || !block || !exposed || !is_ending;
+#endif
 		if
 		:: atomic { kind == follow || kind == answer ->
 			stands = block && CAN_LOCK; exposed = exposed && kind == follow }

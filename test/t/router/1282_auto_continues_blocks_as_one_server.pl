@@ -41,4 +41,31 @@ $admin->sql(q{DO $$BEGIN FOR i IN 1 .. 4200 LOOP
 kill 'CONT', $pid;
 writes($app, 'log', 'a block survives a transaction that has locked thousands of other tables');
 $c->wait_complete;
+
+# The backend of a migration is stopped before it learns of its quorum, so it keeps its lock.
+my $migrator = QuantaSession->new($c, 3);
+my $migrator_pid = $migrator->sql('SELECT pg_backend_pid()');
+$migrator->sql('SET synchronous_commit = remote_apply');
+read_there($app, 'TABLE t');
+for my $i (2, 3)
+{
+	$c->sql($i, 'SELECT pg_wal_replay_pause()');
+	$c->sql_becomes($i, 'SELECT pg_get_wal_replay_pause_state()', 'paused', "n$i has paused");
+}
+$migrator->put(query('ALTER TABLE t ADD y int'));
+$c->sql_becomes(1, "SELECT wait_event FROM pg_stat_activity WHERE pid = $migrator_pid", 'SyncRep',
+	'a migration commits');
+QuantaCluster::halt($migrator_pid);
+$app->sql('SHOW port');    # ends the recall
+$c->sql($_, 'SELECT pg_wal_replay_resume()') for 2, 3;
+$c->sql_becomes($_, q{SELECT count(*) FROM pg_attribute WHERE attrelid = 't'::regclass AND attname = 'y'}, 1,
+	"n$_ shows it") for 2, 3;
+read_there($app, 'SELECT y FROM t', 'BEGIN');
+$admin->put(query('ALTER TABLE t ADD z int'));
+$c->sql_becomes(1, "SELECT wait_event_type = 'Lock' OR (wait_event_type = 'Extension' AND
+	clock_timestamp() > query_start + '0.5 s') FROM pg_stat_activity WHERE pid = $admin_pid", 't', 'the next one waits');
+kill 'CONT', $migrator_pid;
+is($migrator->answer, 'C:ALTER TABLE Z:I', 'the first migration ends');
+writes($app, 't', 'the next one does not overtake a block that has seen the first');
+is($admin->answer, 'C:ALTER TABLE Z:I', 'and follows it');
 done_testing();
