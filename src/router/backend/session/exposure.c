@@ -16,9 +16,6 @@
 
 #include "server/interrupts.h"
 
-/* A router that takes longer is treated as lost, and the log of locks protects its blocks. */
-#define PATIENCE_US		INT64CONST(5000000)
-
 /* Any other value is the time of the first recall. */
 #define KNOWN			0
 #define EXPOSED			1
@@ -57,8 +54,14 @@ qdb_expose_session(void)
 void
 qdb_end_exposure(void)
 {
-	if (own != NULL && pg_atomic_read_u64(own) != KNOWN)
+	if (qdb_is_exposed())
 		(void) pg_atomic_exchange_u64(own, KNOWN);
+}
+
+bool
+qdb_is_exposed(void)
+{
+	return own != NULL && pg_atomic_read_u64(own) != KNOWN;
 }
 
 bool
@@ -87,7 +90,7 @@ qdb_recall_sessions(Oid database)
 			continue;
 		if (state == EXPOSED && pg_atomic_compare_exchange_u64(&states[i], &state, now_us))
 			state = now_us;
-		if (state == KNOWN || (state != EXPOSED && now_us > state + PATIENCE_US))
+		if (state == KNOWN || (state != EXPOSED && now_us > state + QDB_RECALL_US))
 			continue;
 
 		/* A backend ignores this while it is in the middle of an exchange with its router. */

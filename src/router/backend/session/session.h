@@ -91,9 +91,14 @@ extern void qdb_append_message(StringInfo into, char type, const char *body, siz
 extern void qdb_check_lost_transaction(void);
 
 /* ---- exposure.c ---- */
+
+/* A router that takes longer to answer is treated as lost, and the log of locks protects its blocks. */
+#define QDB_RECALL_US	INT64CONST(5000000)
+
 extern void qdb_exposure_shmem(bool starts);
 extern void qdb_expose_session(void);
 extern void qdb_end_exposure(void);
+extern bool qdb_is_exposed(void);
 extern bool qdb_is_recalled(void);
 
 /* Returns the number of sessions whose answer is still awaited. */

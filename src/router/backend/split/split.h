@@ -32,6 +32,14 @@ extern void qdb_announce_commands(void);
 extern QdbChecks qdb_announced_checks(void);
 extern XLogRecPtr qdb_end_of_announced_locks(void);
 
+/* ---- nap.c ---- */
+
+extern void qdb_begin_naps(bool keeps_cancel);
+extern void qdb_nap_between_requests(void);
+
+/* Returns true if it has put the server's own handler for cancel requests back. */
+extern bool qdb_end_naps(void);
+
 /* ---- stand_in.c: in the backend on the primary ---- */
 
 /* The router has offered QDB_FEATURE_STAND_IN. */

@@ -6,8 +6,9 @@
  * The stand-in is a transaction of the resting backend, with ACCESS SHARE locks and, during a request, a snapshot.
  * For a block it is the very transaction in which that block can continue.
  *
- * All of this runs between requests, where an error would end the process.  So it takes only locks that are free.
- * A block that continues without one of its locks waits for that in the client's next statement.
+ * All of this runs between requests, where an error would end the process.  So it waits for a lock only while no
+ * command can be queued for it, and only if the holder is about to release it.  A block that continues without one of
+ * its locks waits for that in the client's next statement.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,6 +34,9 @@
 #define CHANGED "Another transaction has locked a table exclusively after this one had read it on a replica."
 #define UNREPEATABLE "The part of the transaction that ran on a replica cannot be replayed."
 #define INVALID "A setting that the transaction had changed on a replica, such as its role, is no longer valid."
+
+/* A deadline that has always passed. */
+#define NO_WAIT		PG_INT64_MIN
 
 bool		qdb_router_follows = false;
 
@@ -60,38 +64,69 @@ nth_relation(QdbBytes relations, uint32 n)
 }
 
 static bool
-is_held_by_vacuum(Oid relation)
+is_vacuum(VirtualTransactionId holder)
 {
-	LOCKTAG		tag;
-	int			count;
-	const VirtualTransactionId *holders;
-
-	SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
-	holders = GetLockConflicts(&tag, AccessShareLock, &count);
-	for (int i = 0; count == 1 && i < MaxBackends; i++)
+	for (int i = 0; i < MaxBackends; i++)
 	{
 		VirtualTransactionId transaction;
 
 		GET_VXID_FROM_PGPROC(transaction, ProcGlobal->allProcs[i]);
-		if (VirtualTransactionIdEquals(transaction, holders[0]))
+		if (VirtualTransactionIdEquals(transaction, holder))
 			return (ProcGlobal->allProcs[i].statusFlags & PROC_IN_VACUUM) != 0;
 	}
 	return false;
 }
 
 /* VACUUM truncates without an announcement.  It gives way within 20 ms, but only to those in the lock's queue. */
-static bool
-take_lock(Oid relation)
+static void
+queue_behind_vacuum(Oid relation)
 {
 	int			timeout = LockTimeout;
 
-	if (ConditionalLockRelationOid(relation, AccessShareLock))
-		return true;
-	if (!is_held_by_vacuum(relation))
-		return ConditionalLockRelationOid(relation, AccessShareLock);
 	LockTimeout = 0;
 	LockRelationOid(relation, AccessShareLock);
 	LockTimeout = timeout;
+}
+
+/* Commands wait for an exposed session, so none is queued for a lock.  Otherwise a block has its locks already. */
+static int64
+deadline_for_locks(void)
+{
+	return qdb_is_exposed() ? qdb_now_us() + QDB_RECALL_US : NO_WAIT;
+}
+
+/*
+ * A replica can show a commit before its backend here has released its locks.  That backend is then still committing,
+ * or has left its transaction and no longer counts as a holder.  So we look for those two states in that order.
+ */
+static bool
+take_lock(Oid relation, QdbCommitEnd since, int64 deadline_us)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
+	while (!ConditionalLockRelationOid(relation, AccessShareLock))
+	{
+		bool		may_be_committing;
+		bool		is_held_by_vacuum;
+		int			count;
+		VirtualTransactionId *holders;
+
+		if (qdb_now_us() >= deadline_us)
+			return false;
+		may_be_committing = qdb_hides_commit_before(since.lsn);
+		holders = GetLockConflicts(&tag, AccessShareLock, &count);
+		is_held_by_vacuum = count == 1 && is_vacuum(holders[0]);
+		pfree(holders);
+		if (is_held_by_vacuum)
+		{
+			queue_behind_vacuum(relation);
+			break;
+		}
+		if ((count > 0 && !may_be_committing) || qdb_has_kept_cancel())
+			return ConditionalLockRelationOid(relation, AccessShareLock);
+		qdb_nap_between_requests();
+	}
 	return true;
 }
 
@@ -103,12 +138,6 @@ is_unchanged(Oid relation, QdbCommitEnd since)
 		return true;
 	UnlockRelationOid(relation, AccessShareLock);
 	return false;
-}
-
-static bool
-lock_relation(Oid relation, QdbCommitEnd since)
-{
-	return qdb_holds_lock(relation, AccessShareLock, false) || (take_lock(relation) && is_unchanged(relation, since));
 }
 
 /* The planner locks them all, and REINDEX waits for that.  A block does not depend on them. */
@@ -131,7 +160,7 @@ lock_indexes(Oid table)
 
 /* Takes all that it can get.  Returns false if that is not everything. */
 static bool
-lock_relations(QdbBytes relations, QdbCommitEnd since)
+lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us)
 {
 	bool		has_all = true;
 
@@ -140,7 +169,8 @@ lock_relations(QdbBytes relations, QdbCommitEnd since)
 		Oid			relation = nth_relation(relations, i);
 
 		if (!qdb_holds_lock(relation, AccessShareLock, false))
-			has_all &= lock_relation(relation, since) && lock_indexes(relation);
+			has_all &= take_lock(relation, since, deadline_us) && is_unchanged(relation, since) &&
+				lock_indexes(relation);
 	}
 	return has_all;
 }
@@ -256,13 +286,13 @@ stands_for(const QdbReading *reading)
 }
 
 static bool
-follow_block(const QdbReading *reading)
+follow_block(const QdbReading *reading, int64 deadline_us)
 {
 	if (is_block && !stands_for(reading))
 		end_transaction();
 	if (!is_block)
 		begin_block(reading);
-	return lock_relations(reading->relations, reading->position);
+	return lock_relations(reading->relations, reading->position, deadline_us);
 }
 
 /* With the snapshot of a query, SET TRANSACTION would fail if the replica declines the request. */
@@ -272,7 +302,7 @@ follow_request(const QdbStandIn *stand_in)
 	const QdbReaderProgress *progress = &stand_in->progress;
 
 	open_transaction();
-	(void) lock_relations(progress->relations, progress->position);
+	(void) lock_relations(progress->relations, progress->position, deadline_for_locks());
 	if (snapshot != InvalidSnapshot)
 		return;
 	snapshot = RegisterSnapshotOnOwner(GetCatalogSnapshot(RelationRelationId), TopTransactionResourceOwner);
@@ -297,7 +327,7 @@ void
 qdb_stand_in(const QdbStandIn *stand_in)
 {
 	if (stand_in->status == 'T')
-		(void) follow_block(&stand_in->reading);
+		(void) follow_block(&stand_in->reading, deadline_for_locks());
 	else if (is_block || !stand_in->is_running)
 		end_transaction();
 	if (stand_in->is_running)
@@ -323,10 +353,10 @@ qdb_admit_response(const QdbStandIn *check)
 	if (check->status != 'T')
 	{
 		open_transaction();
-		if (!lock_relations(reading->relations, reading->position))
+		if (!lock_relations(reading->relations, reading->position, NO_WAIT))
 			return false;
 	}
-	else if ((is_block && !stands_for(reading)) || !follow_block(reading) || (begins && qdb_drain_blocks()))
+	else if ((is_block && !stands_for(reading)) || !follow_block(reading, NO_WAIT) || (begins && qdb_drain_blocks()))
 		return false;
 	qdb_stand_in(check);
 	return true;
@@ -367,7 +397,7 @@ note_missing_locks(const QdbReading *reading)
 static void
 continue_block(const QdbReading *reading)
 {
-	if (!follow_block(reading))
+	if (!follow_block(reading, deadline_for_locks()))
 		note_missing_locks(reading);
 	end_request();
 	qdb_restore_portal(reading->portal);

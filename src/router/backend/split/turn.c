@@ -39,22 +39,11 @@ static bool misses_floor = false;	/* the wait for it was canceled */
 static int64 has_readers_until_us = 0;
 static bool shows_command = false;	/* replicas must replay all WAL of this
 									 * request */
-static bool has_napped = false; /* in this turn */
 static bool has_lost_handler = true;	/* that of recall.c for cancel requests */
 
 /* A wait for the commits before this position has ended early, by a timeout or a cancel request. */
 static XLogRecPtr missed_lsn = InvalidXLogRecPtr;
 static bool has_timed_out = false;
-
-/* A cancel request is meant for the request that follows, so it is kept until the end of the turn. */
-static void
-nap(void)
-{
-	if (!has_napped)
-		qdb_begin_keeping_cancel();
-	has_napped = true;
-	qdb_wait_at_most(1);
-}
 
 /* ---- on a replica ---- */
 
@@ -89,7 +78,7 @@ await_floor(QdbCommitEnd floor)
 		if (qdb_replay_wait_us >= qdb_replay_patience_us(PATIENCE_US))
 			qdb_give_up_reading();
 		began_us = qdb_now_us();
-		nap();
+		qdb_nap_between_requests();
 		qdb_replay_wait_us += qdb_now_us() - began_us;
 	}
 
@@ -128,7 +117,7 @@ await_commits(QdbCommitEnd shown)
 			missed_lsn = shown.lsn;
 			return;
 		}
-		nap();
+		qdb_nap_between_requests();
 	}
 }
 
@@ -236,6 +225,7 @@ take_turn(QdbBytes body)
 		has_readers_until_us = qdb_now_us() + READERS_US;
 	if (note.kind == QDB_NOTE_TURN && turn->kind == QDB_TURN_RESUME)
 		qdb_renew_supply(turn->drops_statements, turn->lacks_statements);
+	qdb_begin_naps(note.kind == QDB_NOTE_TURN);
 	if (note.kind == QDB_NOTE_STAND_IN)
 		qdb_take_stand_in_note(&note.stand_in, position_for_router);
 	else if (!qdb_is_reader)
@@ -248,10 +238,7 @@ take_turn(QdbBytes body)
 		if (turn->settings.length > 0)
 			replace_settings(turn->settings);
 	}
-	if (has_napped)
-		qdb_end_keeping_cancel();
-	has_lost_handler |= has_napped;
-	has_napped = false;
+	has_lost_handler |= qdb_end_naps();
 
 	/* A canceled request reads nothing, so it need not wait before its query is analyzed either. */
 	qdb_in_router_work = qdb_is_reader && qdb_has_kept_cancel();
