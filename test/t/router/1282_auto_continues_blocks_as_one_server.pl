@@ -68,4 +68,26 @@ kill 'CONT', $migrator_pid;
 is($migrator->answer, 'C:ALTER TABLE Z:I', 'the first migration ends');
 writes($app, 't', 'the next one does not overtake a block that has seen the first');
 is($admin->answer, 'C:ALTER TABLE Z:I', 'and follows it');
+
+# The worker of an extension can lock a table without a command, as an apply worker does.
+chomp(my $include = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pg_config", '--includedir-server'));
+my $library = $c->preload_library('apply_worker', "-I$include");
+my $worker = q{FROM pg_stat_activity WHERE backend_type = 'test apply'};
+$c->sql(1, "CREATE FUNCTION start_apply_worker(text, text) RETURNS bool LANGUAGE c AS '$library'");
+$c->sql(1, "SELECT start_apply_worker('$library', 'SELECT pg_sleep(600)')") eq 't'
+  or die 'no background worker is free';
+$c->sql_becomes(1, "SELECT wait_event $worker", 'PgSleep', 'another extension has a worker');
+my $before = QuantaAuto->counts($c, 3)->{replica_read};
+my %held;
+$c->wait_for(
+	sub {
+		$app->sql('BEGIN; TABLE t');
+		$held{ $admin->sql(q{SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass}) }++;
+		$app->sql('COMMIT');
+		return QuantaAuto->counts($c, 3)->{replica_read} - $before >= 10;
+	},
+	90, 'replicas answer');
+is(join(',', keys %held), 1, 'in its database, a block on a replica has its lock on the primary at once');
+$c->sql(1, "SELECT pg_terminate_backend(pid) $worker");
+$c->sql_becomes(1, "SELECT count(*) $worker", 0, 'the worker ends');
 done_testing();
