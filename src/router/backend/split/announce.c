@@ -14,6 +14,7 @@
 #include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "miscadmin.h"
+#include "postmaster/bgworker.h"
 #include "replication/logicalworker.h"
 #include "server/hooks.h"
 #include "storage/ipc.h"
@@ -235,12 +236,20 @@ qdb_lock_exclusively(Oid relation)
 	PG_END_TRY();
 }
 
-/* An apply worker truncates tables without a command.  It commits once while it starts, before it applies anything. */
+/* An apply worker truncates tables without a command, and the worker of another extension can do anything. */
+static bool
+may_lock_unannounced(const BackgroundWorker *worker)
+{
+	return IsLogicalWorker() ||
+		(strcmp(worker->bgw_library_name, "postgres") != 0 && strcmp(worker->bgw_library_name, "quantadb") != 0);
+}
+
+/* A worker commits once while it connects to its database, before it does any work. */
 static void
 on_transaction(XactEvent event, void *arg)
 {
-	if (event != XACT_EVENT_PRE_COMMIT || is_counted_worker || !IsLogicalWorker() ||
-		!OidIsValid(MyDatabaseId) || proc_exit_inprogress)
+	if (event != XACT_EVENT_PRE_COMMIT || MyBgworkerEntry == NULL || is_counted_worker || announcements == NULL ||
+		!OidIsValid(MyDatabaseId) || proc_exit_inprogress || !may_lock_unannounced(MyBgworkerEntry))
 		return;
 	is_counted_worker = true;
 	(void) pg_atomic_fetch_add_u32(&announcements->workers[MyDatabaseId % PARTITIONS], 1);
