@@ -11,6 +11,7 @@
 #include "postgres.h"
 
 #include "access/parallel.h"
+#include "storage/proc.h"
 #include "storage/procsignal.h"
 #include "utils/memutils.h"
 
@@ -100,4 +101,19 @@ void
 qdb_interrupt_backend(pid_t pid)
 {
 	(void) SendProcSignal(pid, PROCSIG_PARALLEL_MESSAGE, ANY_BACKEND);
+}
+
+void
+qdb_interrupt_proc(int index)
+{
+	const volatile PGPROC *proc = &ProcGlobal->allProcs[index];
+	pid_t		pid = proc->pid;
+#if PG_VERSION_NUM >= 170000
+	int			slot = index;
+#else
+	int			slot = proc->backendId;
+#endif
+
+	if (pid != 0)
+		(void) SendProcSignal(pid, PROCSIG_PARALLEL_MESSAGE, slot);
 }

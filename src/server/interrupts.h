@@ -21,4 +21,7 @@ extern void qdb_interrupt_self(void);
 /* Harmless to a process that has no handler, or that has exited. */
 extern void qdb_interrupt_backend(pid_t pid);
 
+/* The same without a search, for an index of ProcGlobal->allProcs. */
+extern void qdb_interrupt_proc(int index);
+
 #endif							/* QDB_SERVER_INTERRUPTS_H */

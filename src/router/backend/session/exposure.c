@@ -94,7 +94,7 @@ qdb_recall_sessions(Oid database)
 			continue;
 
 		/* A backend ignores this while it is in the middle of an exchange with its router. */
-		qdb_interrupt_backend(proc->pid);
+		qdb_interrupt_proc(i);
 		unanswered++;
 	}
 	pg_memory_barrier();
