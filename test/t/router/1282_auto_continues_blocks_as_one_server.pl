@@ -1,6 +1,7 @@
 # A block that has begun on a replica continues on the primary, whatever has been locked and committed there meanwhile.
 use strict;
 use warnings;
+use IPC::Run;
 use QuantaAuto;
 use QuantaCluster;
 use QuantaSession qw(query);
@@ -90,4 +91,22 @@ $c->wait_for(
 is(join(',', keys %held), 1, 'in its database, a block on a replica has its lock on the primary at once');
 $c->sql(1, "SELECT pg_terminate_backend(pid) $worker");
 $c->sql_becomes(1, "SELECT count(*) $worker", 0, 'the worker ends');
+
+# A replay would fail, because the count changes.
+$c->sql(1, 'CREATE UNLOGGED TABLE staged AS SELECT 1 AS x');
+$c->wait_complete;
+my $probe = QuantaSession->new($c, 3);
+my $probe_pid = $probe->sql('SELECT pg_backend_pid()');
+read_there($app, 'SELECT count(*) FROM log', 'BEGIN');
+$c->sql(1, 'INSERT INTO log VALUES (0)');
+$probe->put((query('SELECT pg_sleep(0.05)')) x 2000);
+my @promote = ("$ENV{PG_BINDIR}/psql", '-XAtq', $c->conninfo(1), '-c', q{SELECT quantadb_promote('n2')});
+my $operator = IPC::Run::start(\@promote, '>&', \my $said);
+$c->sql_becomes(1, "SELECT wait_event_type FROM pg_stat_activity WHERE pid = $probe_pid", 'Extension',
+	'a switchover makes new transactions wait');
+writes($app, 'staged', 'a block that then reaches an unlogged table is not taken for a new one');
+close $probe->{socket};
+ok($operator->finish, 'the switchover proceeds') or diag $said;
+$c->becomes(sub { $c->await_primary }, 2, 'to the other node');
+is($c->sql(2, 'SELECT sum(x) FROM staged'), 3, 'which has the row');
 done_testing();
