@@ -117,7 +117,7 @@ wait_while(bool (*lasts) (void))
 static void
 before_statement(const List *planned)
 {
-	bool		is_first = !has_begun;
+	bool		is_first = !has_begun && !qdb_has_queried_on_replica();
 
 	has_begun = true;
 	if (!is_held() || IsParallelWorker() || !INTERRUPTS_CAN_BE_PROCESSED())

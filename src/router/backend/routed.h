@@ -44,6 +44,9 @@ extern void qdb_become_busy(void);
 extern void qdb_become_idle(void);
 extern bool qdb_is_busy(void);
 
+/* Did the current transaction run a query on a replica before it continued here? */
+extern bool qdb_has_queried_on_replica(void);
+
 /* Returns the OIDs of all relations that this backend has locked, and possibly of some that it has unlocked since. */
 extern List *qdb_list_locked_relations(void);
 extern bool qdb_holds_lock(Oid relation, LOCKMODE mode, bool or_stronger);

@@ -51,6 +51,7 @@ static bool times_idleness = false;
 static bool has_session_locks = false;
 static List *missing = NIL;
 static QdbCommitEnd missing_since;
+static bool has_queried_on_replica = false;
 
 /* ---- locks ---- */
 
@@ -204,6 +205,7 @@ on_transaction(XactEvent event, void *arg)
 	qdb_release_kept_locks();
 	list_free(missing);
 	missing = NIL;
+	has_queried_on_replica = false;
 }
 
 /* ---- the transaction ---- */
@@ -400,6 +402,7 @@ continue_block(const QdbReading *reading)
 	if (!follow_block(reading, deadline_for_locks()))
 		note_missing_locks(reading);
 	end_request();
+	has_queried_on_replica = reading->has_queried;
 	qdb_restore_portal(reading->portal);
 	if (!qdb_restore_locals(reading->locals))
 	{
@@ -409,6 +412,12 @@ continue_block(const QdbReading *reading)
 	}
 	else if (reading->has_queried)
 		(void) GetTransactionSnapshot();	/* SET TRANSACTION checks whether there has been one */
+}
+
+bool
+qdb_has_queried_on_replica(void)
+{
+	return has_queried_on_replica;
 }
 
 /* "status" is the client's.  Afterward, any open transaction belongs to the client. */
