@@ -76,10 +76,25 @@ set_pool_size(10);
 read_there($s);
 read_there($_, 'BEGIN') for $reading, $writing;
 $writing->sql('INSERT INTO t VALUES (4)');
+
+# The replay of these blocks runs on one server, and must give what two servers have given.
+$c->sql(1, q{CREATE FUNCTION counts() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN count(*) FROM fixed; END'});
+my $set = q{SELECT set_config('app.tenant', 'a', true)};
+my @blocks = ([ 'BEGIN READ WRITE', $set ], [ 'BEGIN', $set ], [ 'BEGIN', 'SELECT counts()' ]);
+my @tenants = map { QuantaAuto->new($c, 2) } @blocks;
+for my $i (0 .. $#blocks)
+{
+	$marks++;
+	$tenants[$i]->sql(q{SET app.tenant = ''});
+	$tenants[$i]->on_replica("m$marks", query($blocks[$i][0]), query("$blocks[$i][1] --m$marks"));
+	$tenants[$i]->sql($_) for 'INSERT INTO late VALUES (8)', $set;
+}
 $c->kill_all(1);
+$_->put(query('COMMIT')) for @tenants;
 $reading->put(query('INSERT INTO t VALUES (5)'));
 is($writing->ask('COMMIT'), 'C:COMMIT Z:I', 'a block that has used both servers survives a failover');
 is($reading->answer . $reading->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'so does one that was on a replica');
+is($tenants[$_]->answer, 'C:COMMIT Z:I', "and one with @{ $blocks[$_] }") for 0 .. $#blocks;
 is($s->ask('INSERT INTO t VALUES (6)'), 'C:INSERT 0 1 Z:I', 'a write finds the next primary');
 is(read_there($s), 'T D:1 C:SELECT 1 Z:I', 'and reads return to a replica');
 is($c->sql($c->await_primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3,4,5,6}', 'each row is stored once');
