@@ -244,6 +244,10 @@ finish_summary(char status, QdbTranscriptNote *note)
 		return why;
 	if (writes || changes != 0)
 		add_to_summary(QDB_NOTE, &changes, sizeof(changes));
+
+	/* Until it writes, a block can pass from a replica to the primary, where the digest starts empty. */
+	if (qdb_session_splits && !writes)
+		qdb_reset_changes();
 	has_cursor = qdb_has_open_cursor();
 	if (has_cursor)
 		add_to_summary(QDB_MSG_PORTAL_SUSPENDED, NULL, 0);

@@ -25,6 +25,7 @@ const PQcommMethods *qdb_server_methods;
 QdbPhase	qdb_phase = QDB_PHASE_STARTUP;
 bool		qdb_transaction_lost = false;
 bool		qdb_request_has_receipt = false;
+bool		qdb_session_splits = false;
 
 bool
 qdb_is_serving(void)

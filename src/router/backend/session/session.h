@@ -68,6 +68,9 @@ extern QdbPhase qdb_phase;
 extern const PQcommMethods *qdb_server_methods; /* those that output.c wraps */
 extern bool qdb_request_has_receipt;
 
+/* The session has the route auto. */
+extern bool qdb_session_splits;
+
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 extern bool qdb_transaction_lost;
 

@@ -108,8 +108,6 @@ extern void qdb_yield_while_idle(XLogRecPtr record);
 
 /* ---- turn.c ---- */
 
-extern bool qdb_session_splits;
-
 /* Called before WELCOME, in any session. */
 extern void qdb_accept_split(void);
 extern void qdb_split_after_utility(NodeTag kind);

@@ -29,8 +29,6 @@
 /* For this long after a TURN note, the primary assumes that the router has readers on replicas. */
 #define READERS_US		INT64CONST(1000000)
 
-bool		qdb_session_splits = false;
-
 static const QdbNote nowhere = {.kind = QDB_NOTE_POSITION};
 
 static XLogRecPtr sent_lsn = InvalidXLogRecPtr;

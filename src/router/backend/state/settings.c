@@ -180,6 +180,14 @@ hash_text(const char *text, uint64 hash)
 	return hash_bytes_extended((const unsigned char *) text, text != NULL ? strlen(text) + 1 : 0, hash);
 }
 
+/* With the route auto, a replica omits the access mode of BEGIN, and the primary always names the isolation level. */
+static bool
+is_split_mode(const struct config_generic *setting)
+{
+	return qdb_session_splits && setting->stack != NULL &&
+		(strcmp(setting->name, "transaction_isolation") == 0 || strcmp(setting->name, "transaction_read_only") == 0);
+}
+
 /*
  * Hashes what the current transaction has set, and what a rollback to a savepoint or the commit would leave of that.
  * The value from before the transaction is left out, because it may be a default of this server.
@@ -193,6 +201,8 @@ qdb_hash_changed_settings(void)
 
 	for (int i = 0; i < n; i++)
 	{
+		if (is_split_mode(all[i]))
+			continue;
 		if (all[i]->stack != NULL)
 			hash = hash_text(qdb_setting_text(all[i], NULL), hash_text(all[i]->name, hash));
 		for (const GucStack *stack = all[i]->stack; stack != NULL; stack = stack->prev)
