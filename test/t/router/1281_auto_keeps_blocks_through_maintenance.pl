@@ -139,7 +139,7 @@ sub gives_grace
 
 my @psql = ("$ENV{PG_BINDIR}/psql", '-XAtq');
 gives_grace('a switchover', 1, @psql, $c->conninfo(1), '-c', q{SELECT quantadb_promote('n2')});
-gives_grace('a drain', 2, @psql, $c->conninfo(2), '-c', q{SELECT quantadb_drain('n2')});
+gives_grace('a drain', 2, @psql, $c->conninfo(3), '-c', q{SELECT quantadb_drain('n2')});
 $c->sql(1, q{SELECT quantadb_undrain('n2')});
 gives_grace('a fast shutdown', 1, $^X, '-e', 'kill INT => ' . $c->postmaster(1));
 is($c->sql(2, 'SELECT count(*), sum(x) FROM orders'), '6|3', 'each row is stored once');

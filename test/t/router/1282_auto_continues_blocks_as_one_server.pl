@@ -82,7 +82,7 @@ my $before = QuantaAuto->counts($c, 3)->{replica_read};
 my %held;
 $c->wait_for(
 	sub {
-		$app->sql('BEGIN; TABLE t');
+		$app->sql('BEGIN; SELECT x FROM t');
 		$held{ $admin->sql(q{SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass}) }++;
 		$app->sql('COMMIT');
 		return QuantaAuto->counts($c, 3)->{replica_read} - $before >= 10;

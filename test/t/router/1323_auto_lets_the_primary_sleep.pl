@@ -9,7 +9,7 @@ use QuantaTiming qw(timing_ok);
 use Test::More;
 use Time::HiRes qw(time);
 
-my $c = QuantaCluster->new_cluster(n => 2, conf => "autovacuum = off\ntimezone = UTC\n");
+my $c = QuantaCluster->new_cluster(n => 3, conf => "autovacuum = off\ntimezone = UTC\n");
 $c->await_routers(1);
 $c->sql(1, 'CREATE TABLE t AS SELECT 1 AS x');
 my $s = QuantaAuto->new($c, 1, 'read_consistency=session');
