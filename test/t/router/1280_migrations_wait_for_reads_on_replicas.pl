@@ -16,7 +16,7 @@ SQL
 my $app = QuantaAuto->new($c, 1);
 my $pid = unpack('N', $app->{key});
 my ($admin, $report) = map { QuantaSession->new($c, 1) } 1 .. 2;
-my $admin_pid = $admin->sql('SELECT pg_backend_pid()');
+my ($admin_pid, $report_pid) = map { $_->sql('SELECT pg_backend_pid()') } $admin, $report;
 my $marks = 0;
 
 sub begin_there
@@ -85,6 +85,22 @@ $app->sql('COMMIT');
 $admin->cancel;
 is($admin->answer . $late->answer, 'E:57014 Z:IT D:5 C:SELECT 1 Z:I', 'the migration gives up');
 $report->sql('COMMIT');
+
+my $slow = 'TABLE parts UNION SELECT 1 FROM pg_sleep(0.2)';
+for my $read ([ 'a block', 'BEGIN', 'TABLE parts' ], [ 'a long query', 'SELECT', $slow ])
+{
+	my ($what, $first, $second) = @$read;
+	$report->sql('BEGIN; TABLE ONLY parts');
+	$admin->put(query('ALTER TABLE parts ALTER x SET DEFAULT 1'));
+	admin_waits_for($report_pid, 'a migration waits for a partitioned table');
+	$late->on_replica('late', query('TABLE t --late'));
+	$late->sql($first);
+	$late->put(query($second));
+	$c->sql_becomes(1, 'SELECT count(*) FROM pg_locks WHERE NOT granted', 2, "$what is queued behind it");
+	$report->sql('COMMIT');
+	unlike($admin->answer . $late->answer, qr/E:/, 'without the locks of the partitions, so there is no deadlock');
+	$late->sql('ROLLBACK');
+}
 
 begin_there('TABLE t');
 $admin->put(query('REINDEX INDEX t_x'));

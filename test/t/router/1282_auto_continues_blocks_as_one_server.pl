@@ -64,7 +64,8 @@ $c->sql_becomes($_, q{SELECT count(*) FROM pg_attribute WHERE attrelid = 't'::re
 read_there($app, 'SELECT y FROM t', 'BEGIN');
 $admin->put(query('ALTER TABLE t ADD z int'));
 $c->sql_becomes(1, "SELECT wait_event_type = 'Lock' OR (wait_event_type = 'Extension' AND
-	clock_timestamp() > query_start + '0.5 s') FROM pg_stat_activity WHERE pid = $admin_pid", 't', 'the next one waits');
+	clock_timestamp() > query_start + '0.5 s') FROM pg_stat_activity WHERE pid = $admin_pid", 't',
+	'the next one waits');
 kill 'CONT', $migrator_pid;
 is($migrator->answer, 'C:ALTER TABLE Z:I', 'the first migration ends');
 writes($app, 't', 'the next one does not overtake a block that has seen the first');

@@ -131,4 +131,16 @@ $c->becomes(sub { $idle->sql('TABLE t') }, 4, 'the level session leaves a replic
 $c->sql(3, 'SELECT pg_wal_replay_resume()');
 $c->wait_for(sub { read_there($idle, 'TABLE t'); nodes_with("query LIKE '%m$marks'") }, 90, 'a replica has the read');
 is(join(' ', nodes_with("query LIKE '%m$marks'")), 3, 'for one that is current');
+
+for my $i (2, 3)
+{
+	$c->stop($i);
+	$c->node($i)->{env} = [ 'LD_PRELOAD=' . $c->preload_library('wrong_clock'), 'QDB_CLOCK_AHEAD=-5' ];
+	$c->start($i);
+	$c->wait_complete;
+}
+my $author = QuantaAuto->new($c, 1);
+$author->sql('CREATE TABLE posts AS SELECT now() AS published');
+like(read_there($author, 'SELECT published <= now() FROM posts'), qr/D:t /,
+	"a replica with a slow clock does not place the session's own row in the future");
 done_testing();

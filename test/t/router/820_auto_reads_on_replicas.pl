@@ -43,7 +43,8 @@ $c->sql(1, 'CREATE TABLE counted (x int); INSERT INTO counted VALUES (1)');
 is($s->sql('SELECT cmin FROM counted'), $c->sql(1, 'SELECT cmin FROM counted'), 'and the command IDs');
 my $seeded = QuantaAuto->new($c, 1);
 $seeded->sql($_) for 'SELECT setseed(0.5)', 'DISCARD ALL';
-is($seeded->sql('SELECT random()'), $c->sql(1, 'SELECT random() FROM setseed(0.5)'), 'and the seed, even after DISCARD');
+is($seeded->sql('SELECT random()'), $c->sql(1, 'SELECT random() FROM setseed(0.5)'),
+	'and the seed, even after DISCARD');
 undef $seeded;
 is($s->sql('TABLE u'), 5, 'an unlogged table can be read');
 $s->sql('DISCARD ALL');

@@ -24,12 +24,10 @@
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
-#include "utils/plancache.h"
 #include "utils/syscache.h"
 #include "utils/typcache.h"
 
 static create_upper_paths_hook_type next_upper_paths = NULL;
-static bool has_checked_catalog = false;
 
 bool
 qdb_function_names_setting(Oid function)
@@ -157,9 +155,9 @@ check_casts(void)
 void
 qdb_check_stored_calls(void)
 {
-	if (has_checked_catalog)
+	if (qdb_has_checked_catalog)
 		return;
-	has_checked_catalog = true;
+	qdb_has_checked_catalog = true;
 	PG_TRY();
 	{
 		check_domains();
@@ -167,7 +165,7 @@ qdb_check_stored_calls(void)
 	}
 	PG_CATCH();
 	{
-		has_checked_catalog = false;
+		qdb_has_checked_catalog = false;
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
@@ -176,14 +174,7 @@ qdb_check_stored_calls(void)
 static void
 forget_catalog(Datum arg, QdbCacheId cache, uint32 hash)
 {
-	has_checked_catalog = false;
-}
-
-void
-qdb_forget_checked_calls(void)
-{
-	ResetPlanCache();
-	has_checked_catalog = false;
+	qdb_has_checked_catalog = false;
 }
 
 /* A login trigger may have left plans that we have not seen. */

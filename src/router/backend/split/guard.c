@@ -12,11 +12,14 @@
 
 #include "fmgr.h"
 #include "utils/memutils.h"
+#include "utils/plancache.h"
 
 #include "core/router/replica_functions.h"
 #include "router/backend/state/defaults.h"
 
 #define MAX_NAMES	1000
+
+bool		qdb_has_checked_catalog = false;
 
 static List *names = NIL;		/* that have been admitted */
 
@@ -82,6 +85,13 @@ qdb_admit_setting(const char *name, bool changes)
 	if (changes || (setting != NULL && setting->stack != NULL))
 		return qdb_may_change_setting(setting) && keep_name(name);
 	return is_as_on_primary(name, setting) && keep_name(name);
+}
+
+void
+qdb_forget_checked_calls(void)
+{
+	ResetPlanCache();
+	qdb_has_checked_catalog = false;
 }
 
 /* Returns false if a name is no longer admitted. */

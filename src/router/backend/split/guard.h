@@ -19,12 +19,17 @@ extern void qdb_watch_calls(void);
 /* Is it current_setting() or set_config()?  Before one is executed, the calls that no plan shows must be checked. */
 extern bool qdb_function_names_setting(Oid function);
 extern void qdb_check_stored_calls(void);
-extern void qdb_forget_checked_calls(void);
 
 /* Returns a DomainConstraintState for each constraint of the users' domains. */
 extern List *qdb_load_all_domains(bool prepares);
 
 /* ---- guard.c ---- */
+
+/* The calls in domains and casts have been admitted. */
+extern bool qdb_has_checked_catalog;
+
+/* All calls must be admitted again before they are executed. */
+extern void qdb_forget_checked_calls(void);
 
 /* May a plan call current_setting() with this name, or set_config() if "changes" is true? */
 extern bool qdb_admit_setting(const char *name, bool changes);

@@ -143,7 +143,7 @@ is_unchanged(Oid relation, QdbCommitEnd since)
 
 /* The planner locks them all, and REINDEX waits for that.  A block does not depend on them. */
 static bool
-lock_indexes(Oid table)
+lock_indexes(Oid table, List **taken)
 {
 	Relation	relation = relation_open(table, NoLock);
 	List	   *indexes = relation->rd_rel->relhasindex ? RelationGetIndexList(relation) : NIL;
@@ -153,26 +153,42 @@ lock_indexes(Oid table)
 	relation_close(relation, NoLock);
 	foreach(cell, indexes)
 	{
-		has_all &= ConditionalLockRelationOid(lfirst_oid(cell), AccessShareLock);
+		if (ConditionalLockRelationOid(lfirst_oid(cell), AccessShareLock))
+			*taken = lappend_oid(*taken, lfirst_oid(cell));
+		else
+			has_all = false;
 	}
 	list_free(indexes);
 	return has_all;
 }
 
-/* Takes all that it can get.  Returns false if that is not everything. */
+/*
+ * Returns false if a lock is missing.  A response that the client has needs each lock that it can get.  Any other
+ * request then takes none: it would have waited for the missing one first, and could deadlock with its holder.
+ */
 static bool
-lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us)
+lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, bool is_answered)
 {
+	List	   *taken = NIL;
 	bool		has_all = true;
 
-	for (uint32 i = 0; i < relations.length / sizeof(Oid); i++)
+	for (uint32 i = 0; i < relations.length / sizeof(Oid) && (has_all || is_answered); i++)
 	{
 		Oid			relation = nth_relation(relations, i);
 
-		if (!qdb_holds_lock(relation, AccessShareLock, false))
-			has_all &= take_lock(relation, since, deadline_us) && is_unchanged(relation, since) &&
-				lock_indexes(relation);
+		if (qdb_holds_lock(relation, AccessShareLock, false))
+			continue;
+		if (take_lock(relation, since, deadline_us) && is_unchanged(relation, since))
+		{
+			taken = lappend_oid(taken, relation);
+			has_all &= lock_indexes(relation, &taken);
+		}
+		else
+			has_all = false;
 	}
+	for (int i = 0; i < list_length(taken) && !has_all && !is_answered; i++)
+		UnlockRelationOid(list_nth_oid(taken, i), AccessShareLock);
+	list_free(taken);
 	return has_all;
 }
 
@@ -287,14 +303,15 @@ stands_for(const QdbReading *reading)
 	return is_block && reading->start == GetCurrentTransactionStartTimestamp() && reading->access == block_access;
 }
 
+/* "reading" is that of a response which the client has. */
 static bool
-follow_block(const QdbReading *reading, int64 deadline_us)
+follow_block(const QdbReading *reading)
 {
 	if (is_block && !stands_for(reading))
 		end_transaction();
 	if (!is_block)
 		begin_block(reading);
-	return lock_relations(reading->relations, reading->position, deadline_us);
+	return lock_relations(reading->relations, reading->position, deadline_for_locks(), true);
 }
 
 /* With the snapshot of a query, SET TRANSACTION would fail if the replica declines the request. */
@@ -304,7 +321,7 @@ follow_request(const QdbStandIn *stand_in)
 	const QdbReaderProgress *progress = &stand_in->progress;
 
 	open_transaction();
-	(void) lock_relations(progress->relations, progress->position, deadline_for_locks());
+	(void) lock_relations(progress->relations, progress->position, deadline_for_locks(), false);
 	if (snapshot != InvalidSnapshot)
 		return;
 	snapshot = RegisterSnapshotOnOwner(GetCatalogSnapshot(RelationRelationId), TopTransactionResourceOwner);
@@ -329,7 +346,7 @@ void
 qdb_stand_in(const QdbStandIn *stand_in)
 {
 	if (stand_in->status == 'T')
-		(void) follow_block(&stand_in->reading, deadline_for_locks());
+		(void) follow_block(&stand_in->reading);
 	else if (is_block || !stand_in->is_running)
 		end_transaction();
 	if (stand_in->is_running)
@@ -352,13 +369,12 @@ qdb_admit_response(const QdbStandIn *check)
 	const QdbReading *reading = &check->reading;
 	bool		begins = check->status == 'T' && !is_block;
 
-	if (check->status != 'T')
-	{
-		open_transaction();
-		if (!lock_relations(reading->relations, reading->position, NO_WAIT))
-			return false;
-	}
-	else if ((is_block && !stands_for(reading)) || !follow_block(reading, NO_WAIT) || (begins && qdb_drain_blocks()))
+	if (check->status == 'T' && is_block && !stands_for(reading))
+		return false;
+	if (begins)
+		begin_block(reading);
+	open_transaction();
+	if (!lock_relations(reading->relations, reading->position, NO_WAIT, false) || (begins && qdb_drain_blocks()))
 		return false;
 	qdb_stand_in(check);
 	return true;
@@ -399,7 +415,7 @@ note_missing_locks(const QdbReading *reading)
 static void
 continue_block(const QdbReading *reading)
 {
-	if (!follow_block(reading, deadline_for_locks()))
+	if (!follow_block(reading))
 		note_missing_locks(reading);
 	end_request();
 	has_queried_on_replica = reading->has_queried;

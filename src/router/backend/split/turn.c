@@ -17,6 +17,7 @@
 #include "storage/proc.h"
 #include "utils/backend_status.h"
 #include "utils/inval.h"
+#include "utils/timestamp.h"
 
 #include "base/epoch_record.h"
 #include "base/router_pool.h"
@@ -57,6 +58,8 @@ abandon_block(void)
 }
 
 /*
+ * This server's clock must also reach the time of the last commit.  Otherwise a row's time could be later than now().
+ *
  * A canceled request must fail here, at its first query.  If it were left to the primary, the router would have to
  * fail its BEGIN too, and so end the session.
  */
@@ -64,6 +67,8 @@ static void
 await_floor(QdbCommitEnd floor)
 {
 	QdbCommitEnd replayed;
+	TimestampTz committed = 0;
+	int64		behind_us;
 	int64		began_us;
 
 	floor_timeline = floor.timeline;
@@ -71,9 +76,13 @@ await_floor(QdbCommitEnd floor)
 	{
 		replayed.lsn = GetXLogReplayRecPtr(&replayed.timeline);
 		misses_floor = !qdb_has_reached(replayed, floor);
+		if (!misses_floor && committed == 0)
+			committed = GetLatestXTime();
+		behind_us = Max(committed - GetCurrentTimestamp(), 0);
+		misses_floor |= behind_us > 0;
 		if (!misses_floor || qdb_has_kept_cancel())
 			break;
-		if (qdb_replay_wait_us >= qdb_replay_patience_us(PATIENCE_US))
+		if (qdb_replay_wait_us + behind_us >= qdb_replay_patience_us(PATIENCE_US))
 			qdb_give_up_reading();
 		began_us = qdb_now_us();
 		qdb_nap_between_requests();
