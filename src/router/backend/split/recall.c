@@ -36,7 +36,7 @@ tell_router(QdbRecallEvent event, QdbCommitEnd position)
 	qdb_put_note_aside(&note, event != QDB_RECALL_RULE);
 }
 
-/* The router's delay makes the request seem to begin later, so a signal never hits one that was sent after it. */
+/* A signal that arrives before the request is known here may have been sent before that request. */
 static bool
 is_canceled(void)
 {
