@@ -112,7 +112,7 @@ sub all_tests
 			delete $test->{tiers}{rest};
 			$test->{tiers}{$moved} = 1;
 		}
-		$test->{tiers}{versions} = 1 if $flags =~ /quick|versions|18/ && $flags !~ /long/;
+		$test->{tiers}{versions} = 1 if $flags =~ /versions/ || ($flags =~ /quick|18/ && $flags !~ /long/);
 		my $tier = $flags =~ /long/ ? 'long' : 'rest';
 		my %on_18 = (name => "$test->{name}_on_18", subject => 'on_18', on_18 => 1, may_skip => 0);
 		push @tests, { %$test, %on_18, tiers => { $tier => 1 } } if $flags =~ /18/;

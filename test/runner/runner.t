@@ -27,7 +27,8 @@ my @in_no_tier = grep { !grep { $_ } @{ $_->{tiers} }{qw(quick rest long)} } Sch
 is(join(' ', map { $_->{name} } @in_no_tier), '', 'make test-all and make check-long leave out no test');
 is(join(' ', selected('rest', '') =~ /\b080\b/g), '080 080', 'a test can also run on PostgreSQL 18');
 is(selected('quick', '080') . ' ' . selected('quick', 'on_18'), '080 080', 'which its number does not select');
-is(selected('versions', ''), 'unit 020 080 081', 'each version of PostgreSQL gets make test, and the tests that depend on the version');
+is(selected('versions', ''), 'unit 020 080 081 082',
+	'each version of PostgreSQL gets make test, and the tests that depend on the version');
 is(selected('quick', 'chaos inert'), '001 090', 'a name selects that test alone');
 like(selected('quick', 'chaos_'), qr/091 092/, 'and part of a name every test that has it');
 my @by_name = Schedule::all_tests("inert 77 quick 18\n");
