@@ -22,6 +22,7 @@ extern PGDLLIMPORT bool redirection_done;
 #include "storage/proc.h"
 #include "storage/procarray.h"
 #include "utils/backend_status.h"
+#include "utils/inval.h"
 #include "utils/memutils.h"
 #if PG_VERSION_NUM >= 180000
 #include "storage/waiteventset.h"
@@ -80,6 +81,24 @@ qdb_try_session_lock(const LOCKTAG *tag, LOCKMODE mode, LOCALLOCK **local)
 #else
 	return LockAcquireExtended(tag, mode, true, true, true, local);
 #endif
+}
+
+/* Like ConditionalLockRelationOid(), but a full lock table is no error either. */
+static inline bool
+qdb_try_relation_lock(const LOCKTAG *tag, LOCKMODE mode)
+{
+	LOCALLOCK  *local;
+#if PG_VERSION_NUM >= 180000
+	LockAcquireResult result = LockAcquireExtended(tag, mode, false, true, false, &local, false);
+#else
+	LockAcquireResult result = LockAcquireExtended(tag, mode, false, true, false, &local);
+#endif
+
+	if (result == LOCKACQUIRE_NOT_AVAIL)
+		return false;
+	AcceptInvalidationMessages();
+	MarkLockClear(local);
+	return true;
 }
 
 /*

@@ -302,6 +302,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	notifies |= kind == T_NotifyStmt;
 	before_utility(pstmt->utilityStmt, top_level);
 	qdb_supply_before_utility(pstmt->utilityStmt);
+	qdb_track_before_utility(tag);
 	run_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(tag, pstmt, text);

@@ -108,6 +108,22 @@ admin_waits_for($pid, 'REINDEX waits for the lock on an index');
 $app->sql('COMMIT');
 is($admin->answer, 'C:REINDEX Z:I', 'until the block ends on its replica');
 
+begin_there('TABLE t');
+$app->put(query('COMMIT; SELECT pg_sleep(600)'));
+$c->becomes(sub { try_lock('t') }, 'locked', 'a COMMIT releases its locks before the rest of its request has run');
+$c->wait_for(sub { $app->cancel; QuantaProtocol::readable($app->{socket}, 1) }, 60, 'the request is canceled');
+$app->answer;
+
+# A stand-in that waited for this catalog would ignore the timeout.
+$late->sql('SET statement_timeout = 500');
+$late->on_replica('cold', query('TABLE other --cold'));
+$report->sql('BEGIN; SELECT FROM pg_class LIMIT 1');
+$admin->put(query('VACUUM FULL pg_class'));
+$c->wait_for(sub { $report->sql("SELECT $report_pid = ANY (pg_blocking_pids($admin_pid))") eq 't' }, 90, 'it waits');
+like($late->ask('TABLE other'), qr/Z:I$/, 'a read behind a command that waits for a catalog succeeds or times out');
+$report->sql('COMMIT');
+$admin->answer;
+
 $admin->sql('BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK');
 
 # The first block ends on the replica without a request.

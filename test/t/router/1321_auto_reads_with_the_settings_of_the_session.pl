@@ -98,11 +98,35 @@ $s->sql($_) for 'SAVEPOINT p', q{SET LOCAL app.tenant = 'd'}, 'ROLLBACK TO p';
 is($s->sql($visible), '1|c', 'a savepoint returns to the value from the replica');
 $s->sql('COMMIT');
 
-my ($caller) = sessions('app', '');
+my ($caller) = sessions('postgres', '');
 $caller->on_replica('first', query('SELECT 1 --first'));
 $caller->sql('SELECT defines()');
 is($caller->sql(q{SELECT current_setting('app.other', true) IS NULL}), 'f',
 	'what a SET clause has defined stays defined');
+
+$c->sql(1, q{ALTER FUNCTION defines() SET app.later = 'x'});
+for my $definition ([ 'a new SET clause', 'SELECT defines()', 'app.later' ],
+	[ 'a failed command', q{CREATE FUNCTION f() RETURNS int LANGUAGE sql SET app.lost = 1 AS '?'}, 'app.lost' ],
+	[ 'a library', 'SELECT tenant()', 'plpgsql.check_asserts' ])
+{
+	my ($what, $sql, $name) = @$definition;
+	$caller->on_replica('before', query('SELECT 1 --before'));
+	$caller->ask($sql);
+	like($caller->ask("SELECT current_setting('$name', true) IS NULL") . $caller->ask("SHOW $name"), qr/D:f .*C:SHOW/,
+		"so does what $what has defined");
+}
+
+$s->on_replica('old', query('BEGIN'), query('SELECT 1 --old'));
+QuantaCluster::append_file($c->node(1)->{data} . '/postgresql.conf', "app.reloaded = 'yes'\n");
+$c->sql(1, 'SELECT pg_reload_conf()');
+$c->becomes(sub { $s->sql(q{SELECT current_setting('app.reloaded', true) IS NULL}) }, 'f',
+	'a block follows a reload of the primary');
+$s->sql('COMMIT');
+
+$s->on_replica('renamed', query('BEGIN'), query('SET LOCAL ROLE clerk'), query('SELECT 1 --renamed'));
+$c->sql(1, 'ALTER ROLE clerk RENAME TO officer');
+like($s->ask($write) . $s->ask('COMMIT'), qr/\|officer C:.*C:COMMIT/, 'a block keeps a role that has been renamed');
+$c->sql(1, 'ALTER ROLE officer RENAME TO clerk');
 
 $s->on_replica('again', query('BEGIN'), query('SET LOCAL ROLE clerk'), query('SELECT 1 --again'));
 $c->sql(1, 'REVOKE clerk FROM app');

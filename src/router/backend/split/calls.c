@@ -19,9 +19,12 @@
 #include "catalog/pg_aggregate.h"
 #include "catalog/pg_cast.h"
 #include "catalog/pg_constraint.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
 #include "optimizer/planner.h"
 #include "server/executor.h"
 #include "tcop/tcopprot.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/syscache.h"
@@ -132,6 +135,31 @@ check_domains(void)
 	{
 		(void) check_expression((Node *) ((DomainConstraintState *) lfirst(cell))->check_expr, NULL);
 	}
+}
+
+void
+qdb_check_set_clauses(Oid function)
+{
+	HeapTuple	tuple = function >= FirstNormalObjectId ? SearchSysCache1(PROCOID, ObjectIdGetDatum(function)) : NULL;
+	Datum		array;
+	Datum	   *clauses;
+	int			count = 0;
+	bool		is_null;
+
+	if (!HeapTupleIsValid(tuple))
+		return;
+	array = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_proconfig, &is_null);
+	if (!is_null)
+		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &clauses, NULL, &count);
+	for (int i = 0; i < count; i++)
+	{
+		char	   *name = TextDatumGetCString(clauses[i]);
+
+		name[strcspn(name, "=")] = '\0';
+		if (qdb_is_custom_name(name) && qdb_primary_lacks_custom(name))
+			qdb_decline("the setting", name);
+	}
+	ReleaseSysCache(tuple);
 }
 
 /* PostgreSQL does not inline the function of a cast in PL/pgSQL. */

@@ -24,7 +24,7 @@ bool		qdb_has_checked_catalog = false;
 static List *names = NIL;		/* that have been admitted */
 
 /* As of the last renewal. */
-static int	nown_placeholders = 0;
+static int	nown_settings = 0;	/* custom ones that the primary lacks */
 static Size libraries_size = 0;
 static bool was_superuser = false;
 
@@ -115,14 +115,14 @@ check_names(void)
 }
 
 static int
-count_own_placeholders(void)
+count_own_settings(void)
 {
 	int			n;
 	struct config_generic **all = qdb_list_settings(&n);
 	int			count = 0;
 
 	for (int i = 0; i < n; i++)
-		count += is_placeholder(all[i]) && !qdb_primary_has_custom(all[i]);
+		count += qdb_is_custom_name(all[i]->name) && !qdb_primary_has_custom(all[i]);
 	return count;
 }
 
@@ -136,7 +136,7 @@ void
 qdb_renew_guard(void)
 {
 	(void) check_names();
-	nown_placeholders = count_own_placeholders();
+	nown_settings = count_own_settings();
 	was_superuser = is_superuser();
 }
 
@@ -146,18 +146,25 @@ qdb_has_changed_superuser(void)
 	return is_superuser() != was_superuser;
 }
 
+bool
+qdb_has_loaded_library(void)
+{
+	return libraries_size != EstimateLibraryStateSpace();
+}
+
 /*
- * The primary must define a new placeholder too, even if only the SET clause of a function has named it.  A library can
+ * The primary must define a new setting too, whether it is a placeholder or belongs to a library.  A library can also
  * define a setting that the request has then read with this server's value.
  */
 bool
 qdb_has_defined_settings(void)
 {
-	int			nbefore = nown_placeholders;
+	int			nbefore = nown_settings;
+	bool		has_loaded = qdb_has_loaded_library();
 
-	if (qdb_may_have_changed_settings())
-		nown_placeholders = count_own_placeholders();
-	if (nown_placeholders == nbefore && (names == NIL || libraries_size == EstimateLibraryStateSpace()))
+	if (has_loaded || qdb_may_have_changed_settings())
+		nown_settings = count_own_settings();
+	if (nown_settings == nbefore && !has_loaded)
 		return false;
-	return !check_names() || nown_placeholders > nbefore;
+	return !check_names() || nown_settings > nbefore;
 }

@@ -20,6 +20,9 @@ extern void qdb_watch_calls(void);
 extern bool qdb_function_names_setting(Oid function);
 extern void qdb_check_stored_calls(void);
 
+/* Called before a function is executed.  Only the primary may define a setting. */
+extern void qdb_check_set_clauses(Oid function);
+
 /* Returns a DomainConstraintState for each constraint of the users' domains. */
 extern List *qdb_load_all_domains(bool prepares);
 
@@ -41,7 +44,10 @@ extern bool qdb_may_change_setting(struct config_generic *setting);
 extern void qdb_renew_guard(void);
 extern bool qdb_has_changed_superuser(void);
 
-/* Called at the end of each request, which is left to the primary if this returns true. */
+/* Since the last call of qdb_has_defined_settings(). */
+extern bool qdb_has_loaded_library(void);
+
+/* Called at the end of each request at the latest, which is left to the primary if this returns true. */
 extern bool qdb_has_defined_settings(void);
 
 /* ---- locals.c ---- */

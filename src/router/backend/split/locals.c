@@ -11,6 +11,7 @@
  */
 #include "router/backend/split/guard.h"
 
+#include "miscadmin.h"
 #include "server/session.h"
 
 #include "base/router_pool.h"
@@ -106,6 +107,10 @@ qdb_restore_locals(QdbBytes locals)
 		/* The router of a cluster link could claim any rights, and its readers change no settings. */
 		if (rights == NULL || sscanf(rights, "%d %u %u", &context, &role, &named) != 3 || qdb_caller_token != 0)
 			elog(ERROR, "invalid local settings received from router");
+
+		/* The role may have been renamed. */
+		if (OidIsValid(named) && (value = GetUserNameFromId(named, true)) == NULL)
+			return false;
 		if (set_config_option_ext(name, value, context, PGC_S_SESSION, role, GUC_ACTION_LOCAL, true, LOG, false) <= 0 ||
 			named_role(qdb_find_setting(name)) != named)
 			return false;

@@ -55,6 +55,7 @@ bool		qdb_is_reader = false;
 static bool calls_user_code = false;	/* in this request */
 static bool has_checked_server = false; /* likewise */
 static bool has_run_command = false;	/* likewise */
+static bool has_ended_block = false;	/* likewise */
 static int64 credited_wait_us = 0;	/* likewise */
 static QdbAccess named_access = QDB_ACCESS_DEFAULT;
 static volatile sig_atomic_t misses_reload = false;
@@ -225,6 +226,10 @@ qdb_check_reader_query(const PlannedStmt *plan)
 	ListCell   *cell;
 
 	check_server();
+
+	/* The stand-in would keep the block's locks and its transaction_timeout until the request ends. */
+	if (has_ended_block)
+		qdb_decline("a query after the end of a block in", debug_query_string);
 	qdb_note_progress(plan);
 	if (!qdb_is_plain_read(plan) || plan->hasModifyingCTE || plan->rowMarks != NIL)
 		qdb_decline("a write or row lock in", debug_query_string);
@@ -266,6 +271,8 @@ void
 qdb_check_reader_workers(const PlannedStmt *plan)
 {
 	extend_timeout();
+	if (qdb_has_loaded_library() && qdb_has_defined_settings())
+		qdb_decline("the settings of a new library in", debug_query_string);
 	if (!plan->parallelModeNeeded)
 		return;
 	(void) qdb_load_all_domains(true);
@@ -322,6 +329,7 @@ qdb_check_reader_function(Oid function)
 	check_server();
 	if (!is_allowed_function(function))
 		qdb_decline("the function", get_func_name(function));
+	qdb_check_set_clauses(function);
 }
 
 /* ---- transaction blocks ---- */
@@ -352,14 +360,18 @@ PlannedStmt *
 qdb_check_reader_utility(PlannedStmt *pstmt, bool top_level)
 {
 	Node	   *node = pstmt->utilityStmt;
+	const TransactionStmt *command = IsA(node, TransactionStmt) ? (const TransactionStmt *) node : NULL;
 
 	has_run_command = true;
 	if ((!top_level || (qdb_statement_traits(node) & QDB_ON_REPLICA) == 0) && !qdb_is_allowed_set(node))
 		qdb_decline("the command", CreateCommandName(node));
-	return IsA(node, TransactionStmt) && ((TransactionStmt *) node)->options != NIL ? take_access_mode(pstmt) : pstmt;
+	if (command == NULL)
+		return pstmt;
+	has_ended_block |= command->kind == TRANS_STMT_COMMIT || command->kind == TRANS_STMT_ROLLBACK;
+	return command->options != NIL ? take_access_mode(pstmt) : pstmt;
 }
 
-/* Returns false if the primary could not continue the block.  No snapshot can go there, and an index has no rows. */
+/* Returns false if the primary could not continue the block.  No snapshot can go there. */
 static bool
 describe_block(QdbReading *reading)
 {
@@ -376,7 +388,7 @@ describe_block(QdbReading *reading)
 
 		if (qdb_holds_lock(relation, RowShareLock, true))
 			return false;
-		if (qdb_holds_lock(relation, AccessShareLock, false) && get_rel_relkind(relation) != RELKIND_INDEX)
+		if (qdb_holds_lock(relation, AccessShareLock, false))
 			appendBinaryStringInfo(&relations, (char *) &relation, sizeof(relation));
 	}
 	reading->access = named_access;
@@ -413,7 +425,7 @@ qdb_report_reading(char status, TimeLineID timeline)
 
 	if (!has_run_command)
 		check_server();
-	calls_user_code = has_checked_server = has_run_command = false;
+	calls_user_code = has_checked_server = has_run_command = has_ended_block = false;
 	if (!RecoveryInProgress())
 		qdb_give_up_reading();
 	report_wait();

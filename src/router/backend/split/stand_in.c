@@ -14,18 +14,17 @@
  */
 #include "router/backend/split/guard.h"
 
-#include "access/relation.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "parser/parser.h"
+#include "server/process.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "tcop/utility.h"
 #include "utils/backend_status.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
 
@@ -106,7 +105,7 @@ take_lock(Oid relation, QdbCommitEnd since, int64 deadline_us)
 	LOCKTAG		tag;
 
 	SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
-	while (!ConditionalLockRelationOid(relation, AccessShareLock))
+	while (!qdb_try_relation_lock(&tag, AccessShareLock))
 	{
 		bool		may_be_committing;
 		bool		is_held_by_vacuum;
@@ -125,7 +124,7 @@ take_lock(Oid relation, QdbCommitEnd since, int64 deadline_us)
 			break;
 		}
 		if ((count > 0 && !may_be_committing) || qdb_has_kept_cancel())
-			return ConditionalLockRelationOid(relation, AccessShareLock);
+			return qdb_try_relation_lock(&tag, AccessShareLock);
 		qdb_nap_between_requests();
 	}
 	return true;
@@ -141,25 +140,21 @@ is_unchanged(Oid relation, QdbCommitEnd since)
 	return false;
 }
 
-/* The planner locks them all, and REINDEX waits for that.  A block does not depend on them. */
+/* is_unchanged() reads pg_class, and must not wait behind a command such as VACUUM FULL. */
 static bool
-lock_indexes(Oid table, List **taken)
+lock_catalog(void)
 {
-	Relation	relation = relation_open(table, NoLock);
-	List	   *indexes = relation->rd_rel->relhasindex ? RelationGetIndexList(relation) : NIL;
-	bool		has_all = true;
-	ListCell   *cell;
+	LOCKTAG		table;
+	LOCKTAG		index;
 
-	relation_close(relation, NoLock);
-	foreach(cell, indexes)
-	{
-		if (ConditionalLockRelationOid(lfirst_oid(cell), AccessShareLock))
-			*taken = lappend_oid(*taken, lfirst_oid(cell));
-		else
-			has_all = false;
-	}
-	list_free(indexes);
-	return has_all;
+	SET_LOCKTAG_RELATION(table, MyDatabaseId, RelationRelationId);
+	SET_LOCKTAG_RELATION(index, MyDatabaseId, ClassOidIndexId);
+	if (!qdb_try_relation_lock(&table, AccessShareLock))
+		return false;
+	if (qdb_try_relation_lock(&index, AccessShareLock))
+		return true;
+	UnlockRelationOid(RelationRelationId, AccessShareLock);
+	return false;
 }
 
 /*
@@ -172,6 +167,8 @@ lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, bool i
 	List	   *taken = NIL;
 	bool		has_all = true;
 
+	if (!lock_catalog())
+		return false;
 	for (uint32 i = 0; i < relations.length / sizeof(Oid) && (has_all || is_answered); i++)
 	{
 		Oid			relation = nth_relation(relations, i);
@@ -179,16 +176,15 @@ lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, bool i
 		if (qdb_holds_lock(relation, AccessShareLock, false))
 			continue;
 		if (take_lock(relation, since, deadline_us) && is_unchanged(relation, since))
-		{
 			taken = lappend_oid(taken, relation);
-			has_all &= lock_indexes(relation, &taken);
-		}
 		else
 			has_all = false;
 	}
 	for (int i = 0; i < list_length(taken) && !has_all && !is_answered; i++)
 		UnlockRelationOid(list_nth_oid(taken, i), AccessShareLock);
 	list_free(taken);
+	UnlockRelationOid(ClassOidIndexId, AccessShareLock);
+	UnlockRelationOid(RelationRelationId, AccessShareLock);
 	return has_all;
 }
 

@@ -14,6 +14,7 @@
 #include "tcop/cmdtag.h"
 
 /* ---- track.c ---- */
+extern void qdb_track_before_utility(CommandTag tag);
 extern void qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text);
 extern void qdb_undo_login_trigger(void);
 extern void qdb_pin_long_statement(void);

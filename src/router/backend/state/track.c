@@ -14,8 +14,11 @@
 #include "access/transam.h"
 #include "access/xlog.h"
 #include "mb/pg_wchar.h"
+#include "server/executor.h"
 #include "utils/fmgroids.h"
+#include "utils/inval.h"
 #include "utils/memutils.h"
+#include "utils/syscache.h"
 #include "utils/timestamp.h"
 
 #include "base/statement/commands.h"
@@ -27,6 +30,8 @@ static bool may_have_changed = false;	/* this transaction may have changed
 										 * settings */
 static bool stale = true;		/* settings may have changed without a commit */
 static bool aborted = false;	/* since the session was last idle */
+static bool began_command = false;	/* likewise; one that fails can define a setting too */
+static Oid	called[61];			/* functions whose SET clauses have been applied */
 static TimestampTz packed_reload = 0;
 static XLogRecPtr sent_commit = InvalidXLogRecPtr;
 static StringInfoData settings; /* as of the last flagged commit */
@@ -84,6 +89,12 @@ send_statement(const char *name, const char *text, size_t length)
 	qdb_put_note(NULL, &note);
 }
 
+void
+qdb_track_before_utility(CommandTag tag)
+{
+	began_command |= (qdb_command_traits[tag] & QDB_NO_STATE) == 0;
+}
+
 /*
  * Called after a utility command at any nesting depth.  A command that ended a transaction may have
  * freed pstmt.
@@ -128,13 +139,22 @@ qdb_track_function(Oid function)
 		 !qdb_ask_distributed(is_harmless_function, function));
 }
 
+static void
+forget_called(Datum arg, QdbCacheId cache, uint32 hash)
+{
+	memset(called, 0, sizeof(called));
+}
+
 /* Called at each call of a function that may have a SET clause.  The first one can define a custom setting for good. */
 void
 qdb_track_set_clause(Oid function)
 {
-	static Oid	called[61];
+	static bool has_callback = false;
 	Oid		   *slot = &called[function % lengthof(called)];
 
+	if (!has_callback)
+		CacheRegisterSyscacheCallback(PROCOID, forget_called, (Datum) 0);
+	has_callback = true;
 	may_have_changed |= *slot != function;
 	*slot = function;
 }
@@ -202,7 +222,7 @@ qdb_track_after_transaction(bool committed)
 	if (committed)
 		keep_settings();
 	else
-		stale |= may_have_changed;
+		stale |= may_have_changed || began_command;
 	aborted |= !committed;
 	differs = false;
 }
@@ -272,7 +292,7 @@ qdb_report_session_state(bool idle)
 	if (idle)
 	{
 		stale = stale || (aborted && qdb_has_new_sequences());
-		may_have_changed = aborted = false;
+		may_have_changed = aborted = began_command = false;
 		if (stale || packed_reload != PgReloadTime)
 		{
 			collect_settings();

@@ -447,6 +447,13 @@ qdb_is_away(const QdbSession *session)
 	return session->split != NULL && session->read_only;
 }
 
+/* Of a session with the route auto. */
+static inline QdbLink *
+qdb_primary_link(QdbSession *session)
+{
+	return qdb_is_away(session) ? &session->split->spare : &session->link;
+}
+
 /* The steps that a lower subject starts, and a higher one carries out.  loop.c fills this table. */
 typedef struct QdbRouterSteps
 {

@@ -33,21 +33,22 @@ survey_request(const QdbSession *session)
 
 /* A backend must have nothing left to say when it begins to rest. */
 static bool
-has_primary(const QdbSession *session)
+has_primary(QdbSession *session)
 {
-	const QdbLink *link = qdb_is_away(session) ? &session->split->spare : &session->link;
+	const QdbLink *link = qdb_primary_link(session);
 
-	return link->stage == QDB_LINK_UP && link->epoch == qdb_router_state.state.epoch &&
-		!link->asked && !link->stand_in.has_reloaded && link->socket.in.length == 0;
+	return link->stage == QDB_LINK_UP && link->epoch == qdb_router_state.state.epoch && !link->asked &&
+		link->socket.in.length == 0;
 }
 
+/* After a reload, only the primary has the session's settings. */
 static bool
-is_tied(const QdbSession *session)
+is_tied(QdbSession *session)
 {
 	const QdbStatements *all = &session->statements;
 
 	return session->state.pins != 0 || session->split->has_seed || all->overflowed || all->bytes > STATEMENT_BYTES ||
-		session->client.read_closed;
+		session->client.read_closed || qdb_primary_link(session)->stand_in.has_reloaded;
 }
 
 void

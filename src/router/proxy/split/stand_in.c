@@ -10,12 +10,6 @@
  */
 #include "router/proxy/split/split.h"
 
-static QdbLink *
-primary_of(QdbSession *session)
-{
-	return qdb_is_away(session) ? &session->split->spare : &session->link;
-}
-
 static bool
 is_resting(const QdbLink *link)
 {
@@ -54,7 +48,7 @@ last_reading(const QdbSession *session)
 static void
 send_stand_in(QdbSession *session, QdbStandIn stand_in)
 {
-	QdbLink    *link = primary_of(session);
+	QdbLink    *link = qdb_primary_link(session);
 	QdbStandInState *state = &link->stand_in;
 	QdbNote		note = {.kind = QDB_NOTE_STAND_IN,.stand_in = stand_in};
 
@@ -76,7 +70,7 @@ report(QdbSession *session, QdbStandInPurpose purpose, const QdbReaderProgress *
 	if (progress != NULL)
 		stand_in.progress = *progress;
 	stand_in.is_running = is_running(session) &&
-		(stand_in.progress.query.length > 0 || primary_of(session)->stand_in.has_request);
+		(stand_in.progress.query.length > 0 || qdb_primary_link(session)->stand_in.has_request);
 	if (stand_in.status == 'T')
 		stand_in.reading = last_reading(session);
 	send_stand_in(session, stand_in);
@@ -86,7 +80,7 @@ report(QdbSession *session, QdbStandInPurpose purpose, const QdbReaderProgress *
 void
 qdb_update_stand_in(QdbSession *session)
 {
-	QdbLink    *link = primary_of(session);
+	QdbLink    *link = qdb_primary_link(session);
 	QdbStandInState *state = &link->stand_in;
 
 	state->is_outdated |= state->has_block && !state->is_unrepeatable && is_unrepeatable(session);
@@ -213,7 +207,7 @@ qdb_check_response(QdbSession *session)
 static void
 answer_recall(QdbSession *session)
 {
-	QdbLink    *link = primary_of(session);
+	QdbLink    *link = qdb_primary_link(session);
 
 	if (link->stand_in.unanswered > 0)
 		return;
@@ -226,7 +220,7 @@ answer_recall(QdbSession *session)
 void
 qdb_take_recall_note(QdbSession *session, const QdbRecall *recall)
 {
-	QdbLink    *link = primary_of(session);
+	QdbLink    *link = qdb_primary_link(session);
 	QdbStandInState *state = &link->stand_in;
 
 	state->is_supported = true;
