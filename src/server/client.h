@@ -23,6 +23,15 @@ qdb_lift_transaction_timeout(void)
 #endif
 }
 
+static inline void
+qdb_extend_transaction_timeout(int64 us)
+{
+#if PG_VERSION_NUM >= 170000
+	if (get_timeout_active(TRANSACTION_TIMEOUT))
+		enable_timeout_at(TRANSACTION_TIMEOUT, get_timeout_finish_time(TRANSACTION_TIMEOUT) + us);
+#endif
+}
+
 /* Is there unprocessed data in the server's receive buffer? */
 static inline bool
 qdb_unread_input(void)

@@ -11,6 +11,8 @@
 #include "postgres.h"
 
 #include "access/parallel.h"
+#include "miscadmin.h"
+#include "storage/latch.h"
 #include "storage/proc.h"
 #include "storage/procsignal.h"
 #include "utils/memutils.h"
@@ -91,10 +93,12 @@ qdb_handle_interrupts(void (*handler) (void))
 	return true;
 }
 
+/* From PostgreSQL 19 on, the server's function leaves the latch to its caller. */
 void
 qdb_interrupt_self(void)
 {
 	HandleParallelMessageInterrupt();
+	SetLatch(MyLatch);
 }
 
 void

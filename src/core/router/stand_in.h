@@ -22,6 +22,7 @@ typedef struct QdbStandInState
 	bool		is_alone;
 	bool		is_unrepeatable;
 	bool		is_outdated;	/* the block has changed since */
+	int64_t		sent_us;		/* when that note was sent */
 	uint32_t	unanswered;		/* checks */
 	bool		has_passed;		/* the last one that was answered */
 	bool		has_reloaded;	/* the session's defaults may have changed */

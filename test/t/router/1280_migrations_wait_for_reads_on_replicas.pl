@@ -130,6 +130,9 @@ $admin->sql('BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK'
 begin_there('TABLE t');
 $c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction',
 	'a block shows by itself');
+my $since = $c->sql(1, 'SELECT now()');
+my $has_changed = "SELECT state_change > '$since' FROM pg_stat_activity WHERE pid = $pid";
+$c->becomes(sub { $app->sql('TABLE t'); $c->sql(1, $has_changed) }, 't', 'and not as idle since its first query');
 $app->sql($_) for 'SHOW port', 'COMMIT';
 begin_there('SELECT count(*) FROM jobs');
 $c->sql_becomes(1, "SELECT state FROM pg_stat_activity WHERE pid = $pid", 'idle in transaction',

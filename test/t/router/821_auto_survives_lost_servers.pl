@@ -89,6 +89,8 @@ for my $i (0 .. $#blocks)
 	$tenants[$i]->on_replica("m$marks", query($blocks[$i][0]), query("$blocks[$i][1] --m$marks"));
 	$tenants[$i]->sql($_) for 'INSERT INTO late VALUES (8)', $set;
 }
+my $idle = QuantaAuto->new($c, 2);
+read_there($idle, 'BEGIN');
 $c->kill_all(1);
 $_->put(query('COMMIT')) for @tenants;
 $reading->put(query('INSERT INTO t VALUES (5)'));
@@ -96,6 +98,9 @@ is($writing->ask('COMMIT'), 'C:COMMIT Z:I', 'a block that has used both servers 
 is($reading->answer . $reading->ask('COMMIT'), 'C:INSERT 0 1 Z:TC:COMMIT Z:I', 'so does one that was on a replica');
 is($tenants[$_]->answer, 'C:COMMIT Z:I', "and one with @{ $blocks[$_] }") for 0 .. $#blocks;
 is($s->ask('INSERT INTO t VALUES (6)'), 'C:INSERT 0 1 Z:I', 'a write finds the next primary');
+like($s->ask('BEGIN; LOCK fixed NOWAIT'), qr/E:55P03/, 'which has the lock of a block that was idle on a replica');
+$s->sql('ROLLBACK');
+is($idle->ask('TABLE fixed') . $idle->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I', 'and that block continues');
 is(read_there($s), 'T D:1 C:SELECT 1 Z:I', 'and reads return to a replica');
 is($c->sql($c->await_primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3,4,5,6}', 'each row is stored once');
 done_testing();

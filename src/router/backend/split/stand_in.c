@@ -19,6 +19,7 @@
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "parser/parser.h"
+#include "server/client.h"
 #include "server/process.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -413,6 +414,10 @@ continue_block(const QdbReading *reading)
 {
 	if (!follow_block(reading))
 		note_missing_locks(reading);
+
+	/* The request starts again here. */
+	if (running_since_us != 0)
+		qdb_extend_transaction_timeout(qdb_now_us() - running_since_us);
 	end_request();
 	has_queried_on_replica = reading->has_queried;
 	qdb_restore_portal(reading->portal);

@@ -21,6 +21,17 @@ static QdbAnnouncement census;
 static int64 census_us;
 static TimestampTz census_time; /* comparable with that of other routers */
 
+/* With the route auto, a block on a replica has lost its stand-in, and so its locks.  It is replayed like any other. */
+static void
+recall_block(QdbSession *session)
+{
+	if (session->split == NULL || session->transcript.nrequests == 0 || session->transcript.kind != QDB_REPLAY_NONE)
+		return;
+	session->transcript.kind = QDB_REPLAY_READS;
+	if (qdb_is_away(session))
+		qdb_close_link(session);
+}
+
 /* Called at each tick, after the sessions of a previous primary have lost their links. */
 void
 qdb_count_open_transactions(void)
@@ -40,8 +51,10 @@ qdb_count_open_transactions(void)
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
-		bool		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
+		bool		moves;
 
+		recall_block(session);
+		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
 		session->transcript.counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
 		census.nreads += session->transcript.counted == QDB_REPLAY_READS;
 		census.nwrites += session->transcript.counted == QDB_REPLAY_WRITES;

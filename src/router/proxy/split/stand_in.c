@@ -10,6 +10,9 @@
  */
 #include "router/proxy/split/split.h"
 
+/* The primary shows a block as idle since the last note, and administrators end blocks that are idle for long. */
+#define REFRESH_US		INT64CONST(1000000)
+
 static bool
 is_resting(const QdbLink *link)
 {
@@ -57,6 +60,7 @@ send_stand_in(QdbSession *session, QdbStandIn stand_in)
 	state->is_alone = stand_in.is_alone;
 	state->is_unrepeatable = note.stand_in.is_unrepeatable = is_unrepeatable(session);
 	state->is_outdated = false;
+	state->sent_us = qdb_router_now_us;
 	qdb_supply_note(link, &note);
 	qdb_socket_flush(&link->socket);
 }
@@ -161,7 +165,8 @@ begin_check(QdbSession *session)
 	change = qdb_compare_readings(session->state.status, &old, (char) check.status, &check.reading);
 	if (!qdb_needs_check(state, change))
 	{
-		state->is_outdated |= state->has_block && change.changes_block;
+		state->is_outdated |= state->has_block &&
+			(change.changes_block || qdb_router_now_us > state->sent_us + REFRESH_US);
 		return false;
 	}
 	send_stand_in(session, check);
