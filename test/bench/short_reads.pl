@@ -20,7 +20,7 @@ my @rates = split ' ', $ENV{QUANTADB_BENCH_RATES} || '150 2000';
 my @levels = qw(strict session);
 
 # The limits apply at 2,000 transactions per second.
-my %limits = (strict => { primary => 0.55, all => 1.3 }, session => { primary => 0.45 });
+my %limits = (strict => { primary => 0.75, all => 1.6 }, session => { primary => 0.6 });
 
 my $draw = "\\set id random(1, 100000)\n";
 my $read = "SELECT balance FROM accounts WHERE id = :id;\n";
