@@ -124,6 +124,13 @@ like($late->ask('TABLE other'), qr/Z:I$/, 'a read behind a command that waits fo
 $report->sql('COMMIT');
 $admin->answer;
 
+$c->sql(1, 'CREATE TABLE big (x text); ALTER TABLE big ALTER x SET STORAGE external');
+$c->sql(1, q{INSERT INTO big SELECT repeat('x', 4000000)});
+begin_there('SELECT count(starts_with(x || n, $$y$$)) FROM big, generate_series(1, 100) n');
+is($admin->ask(q{SET lock_timeout = '60s'; REINDEX TABLE big; RESET lock_timeout}), 'C:SET C:REINDEX C:RESET Z:I',
+	'a block does not keep the lock that its long query had on a TOAST index');
+$app->sql('COMMIT');
+
 $admin->sql('BEGIN; INSERT INTO jobs SELECT generate_series(1, 20000); ROLLBACK');
 
 # The first block ends on the replica without a request.

@@ -91,6 +91,23 @@ for my $i (0 .. $#blocks)
 }
 my $idle = QuantaAuto->new($c, 2);
 read_there($idle, 'BEGIN');
+my $running = QuantaAuto->new($c, 2);
+my $sleeps = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
+
+# Returns true if a replica has got the request.
+sub begin_sleeping
+{
+	my @nodes;
+	read_there($running);
+	$running->put(query('BEGIN; SELECT pg_sleep(600)'));
+	$c->wait_for(sub { @nodes = grep { $c->sql($_, $sleeps) } $c->all }, 90, 'the request sleeps');
+	return 1 if $nodes[0] != 1;
+	$running->cancel;
+	$running->answer;
+	return $running->sql('ROLLBACK');
+}
+$c->wait_for(\&begin_sleeping, 90, 'a replica gets the request');
+my $killed = $c->sql(1, 'SELECT now()');
 $c->kill_all(1);
 $_->put(query('COMMIT')) for @tenants;
 $reading->put(query('INSERT INTO t VALUES (5)'));
@@ -101,6 +118,10 @@ is($s->ask('INSERT INTO t VALUES (6)'), 'C:INSERT 0 1 Z:I', 'a write finds the n
 like($s->ask('BEGIN; LOCK fixed NOWAIT'), qr/E:55P03/, 'which has the lock of a block that was idle on a replica');
 $s->sql('ROLLBACK');
 is($idle->ask('TABLE fixed') . $idle->ask('COMMIT'), 'T D:1 C:SELECT 1 Z:TC:COMMIT Z:I', 'and that block continues');
+my $primary = $c->await_primary;
+$c->sql_becomes($primary, "$sleeps AND query_start > '$killed'", 1, 'a request on a replica starts again there');
+$running->cancel;
+like($running->answer, qr/E:57014 Z:E$/, 'and can be canceled');
 is(read_there($s), 'T D:1 C:SELECT 1 Z:I', 'and reads return to a replica');
-is($c->sql($c->await_primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3,4,5,6}', 'each row is stored once');
+is($c->sql($primary, 'SELECT array_agg(x ORDER BY x) FROM t'), '{1,2,3,4,5,6}', 'each row is stored once');
 done_testing();

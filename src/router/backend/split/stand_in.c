@@ -38,6 +38,14 @@
 /* A deadline that has always passed. */
 #define NO_WAIT		PG_INT64_MIN
 
+/* For what the stand-in takes locks. */
+typedef enum Locker
+{
+	RUNNING_REQUEST,
+	HELD_RESPONSE,
+	RELAYED_RESPONSE
+} Locker;
+
 bool		qdb_router_follows = false;
 
 static bool is_open = false;
@@ -45,6 +53,7 @@ static bool is_block = false;
 static QdbAccess block_access;
 static Snapshot snapshot = InvalidSnapshot; /* while a request is running */
 static int64 running_since_us = 0;
+static List *request_locks = NIL;	/* that were taken for it */
 static bool times_idleness = false;
 
 /* After the stand-in has given way to the client's request. */
@@ -163,14 +172,15 @@ lock_catalog(void)
  * request then takes none: it would have waited for the missing one first, and could deadlock with its holder.
  */
 static bool
-lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, bool is_answered)
+lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, Locker locker)
 {
 	List	   *taken = NIL;
 	bool		has_all = true;
+	MemoryContext context;
 
 	if (!lock_catalog())
 		return false;
-	for (uint32 i = 0; i < relations.length / sizeof(Oid) && (has_all || is_answered); i++)
+	for (uint32 i = 0; i < relations.length / sizeof(Oid) && (has_all || locker == RELAYED_RESPONSE); i++)
 	{
 		Oid			relation = nth_relation(relations, i);
 
@@ -181,12 +191,26 @@ lock_relations(QdbBytes relations, QdbCommitEnd since, int64 deadline_us, bool i
 		else
 			has_all = false;
 	}
-	for (int i = 0; i < list_length(taken) && !has_all && !is_answered; i++)
+	for (int i = 0; i < list_length(taken) && !has_all && locker != RELAYED_RESPONSE; i++)
 		UnlockRelationOid(list_nth_oid(taken, i), AccessShareLock);
+	context = MemoryContextSwitchTo(TopMemoryContext);
+	if (has_all && locker == RUNNING_REQUEST)
+		request_locks = list_concat(request_locks, taken);
+	MemoryContextSwitchTo(context);
 	list_free(taken);
 	UnlockRelationOid(ClassOidIndexId, AccessShareLock);
 	UnlockRelationOid(RelationRelationId, AccessShareLock);
 	return has_all;
+}
+
+/* A query holds some locks only for a moment, such as those on TOAST tables. */
+static void
+release_request_locks(QdbBytes kept)
+{
+	for (uint32 i = 0; i < kept.length / sizeof(Oid); i++)
+		request_locks = list_delete_oid(request_locks, nth_relation(kept, i));
+	for (; request_locks != NIL; request_locks = list_delete_last(request_locks))
+		UnlockRelationOid(llast_oid(request_locks), AccessShareLock);
 }
 
 /* A command may be waiting for these locks, and must not get between the query and its repetition here. */
@@ -217,7 +241,8 @@ on_transaction(XactEvent event, void *arg)
 {
 	qdb_release_kept_locks();
 	list_free(missing);
-	missing = NIL;
+	list_free(request_locks);
+	missing = request_locks = NIL;
 	has_queried_on_replica = false;
 }
 
@@ -308,7 +333,7 @@ follow_block(const QdbReading *reading)
 		end_transaction();
 	if (!is_block)
 		begin_block(reading);
-	return lock_relations(reading->relations, reading->position, deadline_for_locks(), true);
+	return lock_relations(reading->relations, reading->position, deadline_for_locks(), RELAYED_RESPONSE);
 }
 
 /* With the snapshot of a query, SET TRANSACTION would fail if the replica declines the request. */
@@ -318,7 +343,7 @@ follow_request(const QdbStandIn *stand_in)
 	const QdbReaderProgress *progress = &stand_in->progress;
 
 	open_transaction();
-	(void) lock_relations(progress->relations, progress->position, deadline_for_locks(), false);
+	(void) lock_relations(progress->relations, progress->position, deadline_for_locks(), RUNNING_REQUEST);
 	if (snapshot != InvalidSnapshot)
 		return;
 	snapshot = RegisterSnapshotOnOwner(GetCatalogSnapshot(RelationRelationId), TopTransactionResourceOwner);
@@ -350,6 +375,7 @@ qdb_stand_in(const QdbStandIn *stand_in)
 		follow_request(stand_in);
 	else if (is_block)
 	{
+		release_request_locks(stand_in->reading.relations);
 		end_request();
 		pgstat_report_activity(STATE_IDLEINTRANSACTION, NULL);
 	}
@@ -371,7 +397,8 @@ qdb_admit_response(const QdbStandIn *check)
 	if (begins)
 		begin_block(reading);
 	open_transaction();
-	if (!lock_relations(reading->relations, reading->position, NO_WAIT, false) || (begins && qdb_drain_blocks()))
+	if (!lock_relations(reading->relations, reading->position, NO_WAIT, HELD_RESPONSE) ||
+		(begins && qdb_drain_blocks()))
 		return false;
 	qdb_stand_in(check);
 	return true;

@@ -21,15 +21,21 @@ static QdbAnnouncement census;
 static int64 census_us;
 static TimestampTz census_time; /* comparable with that of other routers */
 
-/* With the route auto, a block on a replica has lost its stand-in, and so its locks.  It is replayed like any other. */
-static void
-recall_block(QdbSession *session)
+/*
+ * With the route auto, a transaction on a replica has lost its stand-in, and so its locks.  A block is replayed like
+ * any other, and a running request starts again.
+ */
+static bool
+recall_from_replica(QdbSession *session)
 {
-	if (session->split == NULL || session->transcript.nrequests == 0 || session->transcript.kind != QDB_REPLAY_NONE)
-		return;
-	session->transcript.kind = QDB_REPLAY_READS;
-	if (qdb_is_away(session))
-		qdb_close_link(session);
+	QdbTranscript *transcript = &session->transcript;
+
+	if (session->split != NULL && transcript->nrequests > 0 && transcript->kind == QDB_REPLAY_NONE)
+		transcript->kind = QDB_REPLAY_READS;
+	if (!qdb_is_away(session) || (transcript->nrequests == 0 && !session->request.open))
+		return false;
+	qdb_close_link(session);
+	return true;
 }
 
 /* Called at each tick, after the sessions of a previous primary have lost their links. */
@@ -51,16 +57,15 @@ qdb_count_open_transactions(void)
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);
-		bool		moves;
+		bool		is_recalled = recall_from_replica(session);
+		bool		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
 
-		recall_block(session);
-		moves = session->stage == QDB_CLIENT_SERVED && session->link.stage < QDB_LINK_EARLY;
 		session->transcript.counted = moves ? session->transcript.kind : QDB_REPLAY_NONE;
 		census.nreads += session->transcript.counted == QDB_REPLAY_READS;
 		census.nwrites += session->transcript.counted == QDB_REPLAY_WRITES;
 		session->transcript.request_counted = moves && session->relay.interrupted && !session->read_only;
 		census.ninterrupted += session->transcript.request_counted;
-		if (session->transcript.counted != QDB_REPLAY_NONE || session->transcript.request_counted)
+		if (session->transcript.counted != QDB_REPLAY_NONE || session->transcript.request_counted || is_recalled)
 			qdb_steps->advance(session);
 	}
 }
