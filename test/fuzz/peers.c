@@ -412,6 +412,7 @@ write_note_seeds(const char *dir)
 
 	progress.progress.query = (QdbBytes) {(const uint8_t *) "TABLE t", 7};
 	stand_in.stand_in.is_running = true;
+	stand_in.stand_in.running_us = 50000;
 	stand_in.stand_in.progress = progress.progress;
 	stand_in.stand_in.reading = (QdbReading) {{3, 0x3000000}, true, 1234567, QDB_ACCESS_READ_WRITE, true, relations};
 	SEED("notes", "progress", note, &progress);

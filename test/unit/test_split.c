@@ -417,7 +417,7 @@ the_notes_of_a_stand_in_survive_a_round_trip(void)
 	{
 		QdbStandIn	sent = {
 			.purpose = QDB_STAND_IN_CHECK,.status = 'T',.is_alone = flag == 0,.is_unrepeatable = flag == 1,
-			.is_running = flag == 2,.progress = progress,
+			.is_running = flag == 2,.running_us = 50000,.progress = progress,
 			.reading = {{3, 60}, flag == 0, -7, QDB_ACCESS_READ_ONLY, flag == 1, BYTES("hij")}
 		};
 
@@ -428,7 +428,7 @@ the_notes_of_a_stand_in_survive_a_round_trip(void)
 		got = round_trip((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in = sent});
 		CHECK(got.stand_in.purpose == sent.purpose && got.stand_in.status == sent.status);
 		CHECK(got.stand_in.is_alone == sent.is_alone && got.stand_in.is_unrepeatable == sent.is_unrepeatable);
-		CHECK(got.stand_in.is_running == sent.is_running);
+		CHECK(got.stand_in.is_running == sent.is_running && got.stand_in.running_us == sent.running_us);
 		CHECK(same_progress(got.stand_in.progress, progress) && same_reading(got.stand_in.reading, sent.reading));
 	}
 }
@@ -438,6 +438,7 @@ invalid_notes_of_a_stand_in_are_refused(void)
 {
 	CHECK(!is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.status = 'I'}));
 	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.purpose = QDB_STAND_IN_CHECK + 1}));
+	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.running_us = -1}));
 	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_STAND_IN,.stand_in.reading.relations = BYTES("ab")}));
 	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_PROGRESS,.progress.relations = BYTES("ab")}));
 	CHECK(is_refused((QdbNote) {.kind = QDB_NOTE_RECALL,.recall.event = QDB_RECALL_RELOADED + 1}));

@@ -211,9 +211,10 @@ walk_stand_in(QdbWalker *w, QdbStandIn *stand_in)
 	qdb_walk_bool(w, &stand_in->is_alone);
 	qdb_walk_bool(w, &stand_in->is_unrepeatable);
 	qdb_walk_bool(w, &stand_in->is_running);
+	qdb_walk_i64(w, &stand_in->running_us);
 	walk_progress(w, &stand_in->progress);
 	walk_reading(w, &stand_in->reading);
-	w->bad |= stand_in->purpose > QDB_STAND_IN_CHECK;
+	w->bad |= stand_in->purpose > QDB_STAND_IN_CHECK || stand_in->running_us < 0;
 }
 
 static void

@@ -320,6 +320,7 @@ typedef struct QdbStandIn
 	bool		is_alone;		/* the replica is gone */
 	bool		is_unrepeatable;	/* the router has no transcript of the client's block */
 	bool		is_running;		/* it has a request */
+	int64_t		running_us;		/* for this long */
 	QdbReaderProgress progress;		/* may be zero if that request has been reported before */
 	QdbReading	reading;
 } QdbStandIn;

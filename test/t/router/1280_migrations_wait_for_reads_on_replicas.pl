@@ -178,6 +178,8 @@ like($app->answer, qr/E:57014 Z:I$/, 'a query that is found in pg_stat_activity 
 $c->sql_becomes($_, "SELECT count(*) $find", 0, "it no longer runs on n$_") for $c->all;
 $app->on_replica('idle', query('TABLE t --idle'));
 $admin->sql("SELECT pg_cancel_backend($pid)");
+$c->wait_for(sub { QuantaCluster::slurp("/proc/$pid/status") =~ /^State:\s+S.*^ShdPnd:\s+0+$/ms }, 60,
+	'the backend has handled the signal');
 is($app->ask('SELECT pg_sleep(0.3)'), 'T D: C:SELECT 1 Z:I', 'a signal to an idle session misses its next query');
 
 start_long_query();

@@ -36,7 +36,7 @@ tell_router(QdbRecallEvent event, QdbCommitEnd position)
 	qdb_put_note_aside(&note, event != QDB_RECALL_RULE);
 }
 
-/* A signal that arrives before the request is known here may have been sent before that request. */
+/* Both times are late by a wake-up of this process, so a signal at the very start of a request can go either way. */
 static bool
 is_canceled(void)
 {

@@ -347,7 +347,7 @@ follow_request(const QdbStandIn *stand_in)
 	if (snapshot != InvalidSnapshot)
 		return;
 	snapshot = RegisterSnapshotOnOwner(GetCatalogSnapshot(RelationRelationId), TopTransactionResourceOwner);
-	running_since_us = qdb_now_us();
+	running_since_us = qdb_now_us() - stand_in->running_us;
 	SetCurrentStatementStartTimestamp();
 	pgstat_report_activity(STATE_RUNNING, progress->query.length > 0 ?
 						   pnstrdup((const char *) progress->query.data, progress->query.length) : NULL);

@@ -75,6 +75,8 @@ report(QdbSession *session, QdbStandInPurpose purpose, const QdbReaderProgress *
 		stand_in.progress = *progress;
 	stand_in.is_running = is_running(session) &&
 		(stand_in.progress.query.length > 0 || qdb_primary_link(session)->stand_in.has_request);
+	if (stand_in.is_running)
+		stand_in.running_us = qdb_router_now_us - session->relay.started_us;
 	if (stand_in.status == 'T')
 		stand_in.reading = last_reading(session);
 	send_stand_in(session, stand_in);
