@@ -188,9 +188,13 @@ read_something(SimNode * unused, uint64 a, uint64 b)
 	if (!node->in_recovery)
 	{
 		uint32		n = sim_index(Max(node->released, node->shared->seat.record_end));
+		uint32		acked = sim.ghost.ncommitted;
 
+		/* A replica can show a commit that has its quorum, but still waits here for a learner or voter (I38, I39). */
+		if (acked <= sim_index(pg_atomic_read_u64(&node->shared->quorum.lsn)))
+			acked = Min(acked, n);
 		if (may_write(node))
-			sim_later(sim_chance(90) ? 50 : sim_below(50 * SIM_MS), finish_primary_read, node, n, sim.ghost.ncommitted);
+			sim_later(sim_chance(90) ? 50 : sim_below(50 * SIM_MS), finish_primary_read, node, n, acked);
 		return;
 	}
 	for (int k = 0; k < SIM_MAX_READS; k++)
