@@ -148,34 +148,22 @@ run('REINDEX TABLE CONCURRENTLY t');
 like($s->ask("EXPLAIN $lookup"), qr/ using i /, 'an open transaction of the primary keeps no index from being used');
 $open->sql('COMMIT');
 
-# ---- a function with the snapshot of its caller, on each route ----
+# ---- a function with the snapshot of its caller ----
 
-# Returns a session whose request sleeps on a replica.  A stalled machine can leave the request to the primary.
+# With the route auto, these commands wait for the request instead.
 sub sleep_on_replica
 {
-	my ($route, $request) = @_;
+	my ($request) = @_;
 	my $sleeps = q{SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'};
-	my ($session, $node);
-	$c->wait_for(
-		sub {
-			$session = QuantaSession->new($c, 1, options => "-c quantadb.route=$route")->put(query($request));
-			$c->wait_for(sub { ($node) = grep { $c->sql($_, $sleeps) } $c->all; $node }, 90, 'the request sleeps');
-			return 1 if $node != 1;
-			$session->cancel;
-			$session->answer;
-			return 0;
-		},
-		90, 'a replica gets the request');
+	my $session = QuantaSession->new($c, 1, options => '-c quantadb.route=replica')->put(query($request));
+	$c->wait_for(sub { grep { $c->sql($_, $sleeps) } 2, 3 }, 90, 'the request sleeps on a replica');
 	return $session;
 }
 
-for my $route (qw(auto replica))
-{
-	make_table('heap', $index);
-	my $routed = sleep_on_replica($route, 'SELECT report()');
-	run($delete, 'REINDEX TABLE CONCURRENTLY t', 'INSERT INTO go DEFAULT VALUES');
-	is($routed->answer, 'T D:100 C:SELECT 1 Z:I', "a stable function finds the row with the route $route");
-}
+make_table('heap', $index);
+my $reporter = sleep_on_replica('SELECT report()');
+run($delete, 'REINDEX TABLE CONCURRENTLY t', 'INSERT INTO go DEFAULT VALUES');
+is($reporter->answer, 'T D:100 C:SELECT 1 Z:I', 'a stable function finds the row');
 
 # The query of a function must not take a newer snapshot to use the new index.  The second case runs within the
 # start of its caller, which prunes partitions, and it rolls back a subtransaction.
@@ -232,7 +220,7 @@ for my $method (qw(heap quantadb))
 	my ($block, $prepared) = map { direct(2) } 1 .. 2;
 	$block->sql("BEGIN; $zero");
 	$prepared->sql("PREPARE p AS $zero; BEGIN; EXECUTE p");
-	my $routed = sleep_on_replica($method eq 'heap' ? 'auto' : 'replica', $twice);
+	my $routed = sleep_on_replica($twice);
 	my $finish = insert_beside_dead_index();
 	is($block->sql($zero), 55, "$method: a block finds a row that was inserted during DROP INDEX CONCURRENTLY");
 	is($prepared->sql('EXECUTE p'), 55, 'so does a prepared statement');
