@@ -3,9 +3,9 @@
  * announce.c
  *		Make a command on the primary see the transactions on replicas before it waits for their locks.
  *
- * This works like PostgreSQL's fast path for weak locks: a read tells nobody, and the rare command that conflicts
- * with it has all such locks moved to the lock table first.  No hook sees a request for a lock, so a command announces
- * itself for as long as it runs, whatever its tables are.
+ * This works like PostgreSQL's fast path for weak locks: a read does not notify the primary, and the rare command that
+ * conflicts with it has all such locks moved to the lock table first.  No hook sees a request for a lock, so a command
+ * announces itself for as long as it runs, whatever its tables are.
  *
  *-------------------------------------------------------------------------
  */
