@@ -59,6 +59,16 @@ sub overwrite
 
 sub damage_page { my ($self, $i, $name, $block) = @_; return $self->overwrite($i, $name, $block * 8192 + 8000, 'b') }
 
+# Returns a committed transaction on the first page of pg_xact, and fills that page.  The primary commits a NOTIFY for
+# an event at any time, and the next checkpoint would then undo a change to the file of a running server.
+sub settled_commit
+{
+	my ($self, $primary) = @_;
+	my $xid = $self->sql($primary, 'SELECT pg_current_xact_id()');
+	$self->sql($primary, q{DO $$BEGIN WHILE pg_current_xact_id() < '32768' LOOP ROLLBACK; END LOOP; END$$});
+	return $xid;
+}
+
 # Turns a commit into an abort, or back.
 sub flip_commit
 {

@@ -23,7 +23,7 @@ $c->damage_record(2, 'marker');
 $c->reclone(3);
 like($c->returns_intact(3, 'damaged WAL'), qr/WAL at \S+ is damaged on node "n2"/, 'the record is reported');
 
-my $xid = $c->sql(1, 'SELECT pg_current_xact_id()');
+my $xid = $c->settled_commit(1);
 $c->checkpoint(1);
 $c->flip_commit(2, $xid);
 $c->reclone(3);

@@ -8,7 +8,7 @@ use Test::More;
 my $c = QuantaResync->with_tables({ conf_of => sub { 'quantadb.region = ' . ($_[0] == 2 ? 'far' : 'near') . "\n" } }, 't');
 $c->{path}{shared} = $c->sql(1, q{SELECT pg_relation_filepath('pg_shdescription')});
 my $map = 'base/1/pg_filenode.map';
-my $xid = $c->sql(1, 'SELECT pg_current_xact_id()');
+my $xid = $c->settled_commit(1);
 $c->sql(1, 'CREATE TABLE locked AS SELECT 1 x');
 $c->sql(1, 'BEGIN; SELECT FROM locked FOR SHARE; SAVEPOINT s; DELETE FROM locked; COMMIT');
 my $members = 'pg_multixact/members/' . (QuantaCluster::server_version() >= 19 ? '0' x 15 : '0000');
@@ -43,8 +43,11 @@ sub is_not_copied
 	$c->await_log(3, qr/Clone is complete/);
 	replace(1, $name, $good);
 	like($c->returns_intact(3, $what), $message, "$what: the log names the source");
-	# The rows of t have been compared.  Its bytes can differ between members.
-	return $name eq 't' || ok(-e $c->file(3, $name) && contents(3, $name) eq $good, "$what: n3 has the intact file");
+	# The rows of t have been compared.  Its bytes can differ between members, and the last page of pg_xact changes.
+	my $settled = $name =~ /^pg_xact/ ? 8192 : length($good) + 1;
+	return $name eq 't'
+	  || ok(-e $c->file(3, $name) && substr(contents(3, $name), 0, $settled) eq substr($good, 0, $settled),
+		"$what: n3 has the intact file");
 }
 
 is_not_copied('a zeroed page', 't', qr/Cloning [^\n]* from node "n1"/,
@@ -77,7 +80,7 @@ is_not_copied('lost multixacts', $members, qr/file "$members" is damaged on node
 
 $c->checkpoint(1);
 $c->flip_commit(1, $xid);
-replace(3, 'pg_xact/0000', "\0" x 8192);
+$c->overwrite(3, 'pg_xact/0000', 0, "\0" x 8192);
 $c->reclone(3);
 like($c->clone_fails(3), qr/transaction $xid is damaged on node "n1" or on node "n2"/,
 	'without a third opinion, neither member is used');

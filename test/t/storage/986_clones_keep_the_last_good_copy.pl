@@ -37,7 +37,7 @@ sub page_of { my ($i, $block) = @_; return substr QuantaCluster::slurp($c->file(
 # The other members lose the same write and the same commit, while n3 is absent and ordinary work continues.
 my $old = page_of(1, 0);
 $c->sql(1, 'DELETE FROM t WHERE x = 1');
-my $xid = $c->sql(1, 'SELECT pg_current_xact_id()');
+my $xid = $c->settled_commit(1);
 $c->sql(1, 'CREATE TABLE hinted AS SELECT generate_series(1, 1000); CREATE INDEX ON hinted (generate_series)');
 $c->sql(1, 'CREATE UNLOGGED TABLE unlogged AS SELECT 1');
 $c->sql(1, 'SELECT count(*) FROM hinted');
