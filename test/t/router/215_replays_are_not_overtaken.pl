@@ -171,6 +171,37 @@ SKIP:
 	is($holder->ask('COMMIT'), 'E:40001 Z:I', 'so does one that was overtaken on the old primary');
 }
 
+# ---- a successor that is slow to accept writes, so that the old primary restarts first ----
+sub count_feeds
+{
+	my @children = QuantaCluster::children_of($c->postmaster(3));
+	return scalar grep { QuantaCluster::slurp("/proc/$_/cmdline") =~ /quantadb state feed/ } @children;
+}
+
+SKIP:
+{
+	skip('this needs strace', 4) unless -x '/usr/bin/strace';
+	$c->wait_complete;
+	my $former = $c->await_primary;
+	my $successor = $former == 1 ? 2 : 1;
+	$c->await_routers;
+	$holder = begin($former, post('late'));
+
+	# The end of recovery renames the new history file.
+	my $startup = $c->sql($successor, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'});
+	my $tracer = IPC::Run::start([ qw(strace -e trace=/^rename -e inject=/^rename:delay_enter=100s -p), $startup ],
+		'2>', \my $said, IPC::Run::timeout(120));
+	$tracer->pump until ($said // '') =~ /attached/;
+	my $logged = length $c->log_of($former);
+	my $promotion = start_direct(3, "SELECT quantadb_promote('n$successor')");
+	$c->wait_for(sub { substr($c->log_of($former), $logged) =~ /is member \d+, boot/ }, 60, "n$former has restarted");
+	$c->becomes(\&count_feeds, 1, 'the router of the old primary asks other members for the opening');
+	$tracer->kill_kill;
+	is($promotion->(), 'ok', 'the switchover ends');
+	is($holder->ask('COMMIT'), 'C:COMMIT Z:I', 'and the transaction is replayed');
+	$c->becomes(\&count_feeds, 0, 'the router then relies on its own node again');
+}
+
 # ---- the end of the window ----
 $c->wait_complete;
 my $target = $c->await_primary == 1 ? 2 : 1;

@@ -35,7 +35,8 @@ sub sessions_move
 		$s->put(parse('b', q{SELECT current_setting($1)}), sync)->answer;
 	}
 
-	my $writer = QuantaSession->new($c, 1);
+	# A router of 0.5.0 on the old primary learns too late of a successor that takes a second to accept writes.
+	my $writer = QuantaSession->new($c, $c->node(1)->{postgres} ? 3 : 1);
 	$writer->sql('BEGIN; UPDATE dense SET t = t WHERE x = 1');
 	for my $target (2, 1)
 	{

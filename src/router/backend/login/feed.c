@@ -16,6 +16,7 @@
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
+#include "utils/ps_status.h"
 
 #include "base/router_feed.h"
 #include "core/link/cluster_link.h"
@@ -73,6 +74,7 @@ qdb_serve_feed(const QdbPeerCert *certificate)
 	int64		beat_us = 0;
 
 	qdb_receive_feed_request(&request);
+	init_ps_display("quantadb state feed");
 	initStringInfo(&body);
 	view = palloc(sizeof(*view));
 

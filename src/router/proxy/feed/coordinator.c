@@ -17,8 +17,10 @@
 #include "net/tls.h"
 
 #define STALL_US	INT64CONST(1000000)
+#define OPENING_US	INT64CONST(500000)	/* less than LINGER_US in cluster/election/handover.c */
 
 static bool stalled = false;
+static bool follows_successor = false;
 static int64 replaced_us;		/* from when another node may be the primary */
 
 bool
@@ -86,11 +88,29 @@ judge_own_node(void)
 	qdb_router_state.routes[slot].reachable = !qdb_router_state.routes[slot].timed_out;
 }
 
+/*
+ * A former primary restarts even if its successor does not accept writes yet.  Its coordinator would report the opening
+ * only when it has caught up, and by then the successor has stopped waiting for our transactions.
+ */
+static bool
+may_miss_opening(const QdbState *state)
+{
+	const QdbGrant *grant = qdb_current_grant(state);
+
+	if (grant == NULL || grant->opened || dlist_is_empty(&qdb_sessions))
+		return false;
+
+	/* A feed has only the current grant. */
+	return follows_successor || (grant > state->grants && grant[-1].holder == qdb_router_state.self &&
+								 qdb_router_now_us - qdb_epoch_seen_us > OPENING_US);
+}
+
 /* Called at each tick, until the postmaster exits. */
 void
 qdb_stall_tick(void)
 {
 	int64		silent_us = qdb_router_now_us - qdb_coordinator_due_us();
+	bool		has_followed = follows_successor;
 
 	if (!stalled && silent_us > STALL_US && !dlist_is_empty(&qdb_sessions))
 	{
@@ -106,10 +126,13 @@ qdb_stall_tick(void)
 		qdb_resume_log();
 		ereport(LOG, (errmsg("[router] coordinator is responding again")));
 	}
-	if (!stalled)
-		return;
-	qdb_follow_members(true);
-	judge_own_node();
+	follows_successor = may_miss_opening(&qdb_router_state.state);
+	if (stalled || follows_successor)
+		qdb_follow_members(true);
+	else if (has_followed)
+		qdb_close_feeds();
+	if (stalled)
+		judge_own_node();
 }
 
 void
