@@ -652,10 +652,7 @@ qdb_handover_lingers(void)
 	if (opened_us != 0)
 		return qdb_co.now_us - opened_us < ANSWER_US;
 
-	/*
-	 * A primary in another region takes longer to open.  If this node restarted
-	 * before that, its router would learn of the new primary only afterwards.
-	 */
+	/* A primary in another region takes longer to open. */
 	return qdb_co.now_us - released_us < (qdb_co.state->swap.active ? SWAP_LINGER_US : LINGER_US);
 }
 
