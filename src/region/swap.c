@@ -81,7 +81,10 @@ propose_request(int slot, bool repeated)
 		fail(slot, ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "too many cluster commands are in progress", "Try again later.");
 }
 
-/* The command fits one swap number only, so it can be repeated.  The repetition may find the work of the first. */
+/*
+ * The command fits one swap number only, so it can be repeated.  The repetition may find the work of the first.  If the
+ * first finds another number, an earlier swap has just ended or turned, and the request is judged again.
+ */
 static void
 request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 {
@@ -92,6 +95,8 @@ request_done(uint64 number, uint64 repeated, bool known, QdbResult result)
 	waiters[slot].proposed = false;
 	if (!known && !repeated)
 		propose_request(slot, true);
+	else if (known && result == QDB_STALE && !repeated && qdb_co.now_us < waiters[slot].refuse_us)
+		waiters[slot].accepted = false;
 	else if (!known)
 		fail(slot, ERRCODE_T_R_STATEMENT_COMPLETION_UNKNOWN, "timed out waiting for the Raft leader, the outcome is unknown",
 			 "A majority of voters must be reachable. Check quantadb_journal to see whether the swap was started.");
