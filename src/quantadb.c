@@ -16,7 +16,7 @@
 #include "session/api.h"
 #include "base/base.h"
 #include "base/feature.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/datadir/datadir.h"
 #include "base/standby_wait.h"
 #include "base/monitor/kept_report.h"

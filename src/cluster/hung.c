@@ -18,7 +18,7 @@
 #include "utils/timestamp.h"
 
 #include "base/datadir/file.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/hung.h"
 

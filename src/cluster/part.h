@@ -87,7 +87,7 @@ typedef struct QdbCoordinatorPart
 	void		(*notice) (QdbStranger *stranger, const QdbFrame *frame);
 } QdbCoordinatorPart;
 
-/* router_state.c.  base/router_shmem.h says how routers are numbered. */
+/* router_state.c.  base/router/shmem.h says how routers are numbered. */
 extern void qdb_start_router(int number);
 
 /* Loops over the parts that have that member. */

@@ -18,7 +18,7 @@
 #include "base/archived.h"
 #include "base/feature.h"
 #include "base/monitor/usage.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/monitor/vitals.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"

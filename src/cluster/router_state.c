@@ -12,7 +12,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/status.h"
 #include "cluster/hung.h"
 #include "cluster/part.h"

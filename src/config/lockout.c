@@ -44,11 +44,15 @@ static bool login_ssl = false;
 void
 qdb_remember_login_rule(const Port *port)
 {
+	static char *copy = NULL;
+
 	if (port->hba == NULL)
 		return;
 	login_method = port->hba->auth_method;
 	login_ssl = port->ssl_in_use && !qdb_client_lacks_tls;
-	login_line = MemoryContextStrdup(TopMemoryContext, port->hba->rawline != NULL ? port->hba->rawline : "");
+	if (copy != NULL)
+		pfree(copy);
+	login_line = copy = MemoryContextStrdup(TopMemoryContext, port->hba->rawline != NULL ? port->hba->rawline : "");
 }
 
 static bool

@@ -11,7 +11,7 @@
  */
 #include "drain/drain.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"

@@ -10,7 +10,7 @@
 #include "utils/guc.h"
 
 #include "base/feature.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "core/state/input.h"
 #include "http/http.h"
 

@@ -15,8 +15,8 @@
 
 #include "base/base.h"
 #include "base/bootstrap.h"
-#include "base/router_pool.h"
-#include "base/router_shmem.h"
+#include "base/router/pool.h"
+#include "base/router/shmem.h"
 #include "core/state/input.h"
 #include "http/body.h"
 

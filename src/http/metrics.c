@@ -15,8 +15,8 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
-#include "base/router_pool.h"
-#include "base/router_shmem.h"
+#include "base/router/pool.h"
+#include "base/router/shmem.h"
 #include "base/views.h"
 #include "base/monitor/vitals.h"
 #include "core/problems/judge.h"

@@ -17,8 +17,8 @@
 
 #include "base/archived.h"
 #include "base/datadir/listing.h"
-#include "base/router_pool.h"
-#include "base/router_shmem.h"
+#include "base/router/pool.h"
+#include "base/router/shmem.h"
 
 /* Bounds the time that a request spends in archive_status. */
 #define MAX_STATUS_FILES	10000

@@ -12,7 +12,7 @@
 
 #include <signal.h>
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/hung.h"
 #include "cluster/part.h"
 #include "core/link/link_commands.h"

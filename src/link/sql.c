@@ -13,7 +13,7 @@
 
 #include "api/sql.h"
 #include "base/api_token.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "core/link/cluster_link.h"
 #include "core/link/link_commands.h"
 

@@ -12,6 +12,7 @@
 
 #include "common/string.h"
 #include "libpq/libpq.h"
+#include "miscadmin.h"
 #include "utils/timeout.h"
 
 /* Disable transaction_timeout for the current, internal transaction. */
@@ -63,6 +64,23 @@ qdb_set_client_identity(Port *port, const char *identity, UserAuth method)
 #else
 	port->authn_id = identity;
 #endif
+}
+
+static inline bool
+qdb_has_login_triggers(void)
+{
+#if PG_VERSION_NUM >= 170000
+	return MyDatabaseHasLoginEventTriggers;
+#else
+	return false;
+#endif
+}
+
+/* Since 19, the check of an MD5 or expiring password can queue a warning, which is an error after the login. */
+static inline bool
+qdb_warns_of_passwords(void)
+{
+	return PG_VERSION_NUM >= 190000;
 }
 
 /*

@@ -31,7 +31,8 @@
  */
 typedef enum QdbLayer
 {
-	/* Registers during a login, and so encloses all preloaded libraries. */
+	/* These two register during a login, and so enclose all preloaded libraries. */
+	QDB_LAYER_SHARED_BACKEND,
 	QDB_LAYER_ROUTED_SESSION,
 
 	/* Libraries that are preloaded after QuantaDB come here. */

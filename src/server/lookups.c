@@ -136,7 +136,7 @@ qdb_force_lookup(void)
 	assign_search_path(namespace_search_path, NULL);
 #if PG_VERSION_NUM >= 170000
 	/* This empties the cache of paths, and no other (postgres.md 103). */
-	CallSyscacheCallbacks(DATABASEOID, 1);
+	CallSyscacheCallbacks(DATABASEOID, QDB_FORCED_LOOKUP_HASH);
 #endif
 
 	/* Then all names of user objects are qualified, and analysis finds them. */

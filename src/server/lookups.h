@@ -24,4 +24,7 @@ extern void qdb_watch_names(void (*callback) (const char *name));
 /* Makes the next use of an unqualified name or of a cached plan look up a schema.  Never raises an error. */
 extern void qdb_force_lookup(void);
 
+/* It calls the callbacks of pg_database with this hash value, although nothing has changed. */
+#define QDB_FORCED_LOOKUP_HASH	1
+
 #endif							/* QDB_SERVER_LOOKUPS_H */

@@ -38,7 +38,7 @@
 #include "utils/snapmgr.h"
 
 #include "session/hooks.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/statement/commands.h"
 #include "base/status.h"
 #include "server/client.h"

@@ -27,7 +27,7 @@
 #include "session/hooks.h"
 #include "base/datadir/datadir.h"
 #include "base/feature.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/status.h"
 #include "server/executor.h"
 #include "server/handlers.h"

@@ -19,7 +19,7 @@
 #include "utils/timestamp.h"
 
 #include "session/hooks.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/status.h"
 #include "server/handlers.h"
 #include "server/interrupts.h"

@@ -20,6 +20,7 @@
 #include "base/bootstrap.h"
 #include "base/datadir/datadir.h"
 #include "base/feature.h"
+#include "base/router/pool.h"
 #include "base/status.h"
 #include "server/hooks.h"
 #include "server/walsender.h"
@@ -150,7 +151,7 @@ client_authentication(Port *port, int status)
 				 errhint("%s", qdb_primary_hint())));
 	if (status != STATUS_OK)
 		return;
-	logs_in = true;
+	logs_in = !qdb_login_repeats;
 	qdb_call_features(after_login, port);
 	if (am_walsender)
 	{

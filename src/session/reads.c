@@ -35,7 +35,7 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/status.h"
 #include "server/wait_event.h"
 

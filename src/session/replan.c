@@ -17,7 +17,7 @@
 #include "session/hooks.h"
 #include "server/executor.h"
 #include "server/hooks.h"
-#include "server/prepared.h"
+#include "server/session/prepared.h"
 
 static planner_hook_type next_planner;
 

@@ -31,7 +31,7 @@
 
 #include "session/hooks.h"
 #include "base/base.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/wal/holdup.h"
 #include "server/wait_event.h"
 

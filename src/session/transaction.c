@@ -13,7 +13,7 @@
 
 #include "session/hooks.h"
 #include "base/feature.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/status.h"
 #include "server/hooks.h"
 

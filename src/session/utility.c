@@ -15,7 +15,7 @@
 
 #include "session/hooks.h"
 #include "base/nontransactional.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/statement/traits.h"
 #include "base/status.h"
 #include "server/hooks.h"

@@ -31,7 +31,7 @@
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 
 #define POLL_MS				100
 #define IDLE_POLL_MS		500

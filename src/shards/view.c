@@ -12,7 +12,7 @@
 #include "miscadmin.h"
 #include "utils/acl.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/rows.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_shards);

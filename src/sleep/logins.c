@@ -15,6 +15,7 @@
 #include "storage/proc.h"
 #include "storage/shmem.h"
 
+#include "base/router/pool.h"
 #include "router/backend/distributed.h"
 #include "server/hooks.h"
 #include "sleep/sleep.h"
@@ -103,7 +104,7 @@ authenticated(Port *port, int status)
 
 	if (next_authentication != NULL)
 		next_authentication(port, status);
-	if (status != STATUS_OK)
+	if (status != STATUS_OK || qdb_login_repeats)
 		return;
 	login->router = qdb_route_hello != NULL ? qdb_route_hello->member : 0;
 	pg_write_barrier();

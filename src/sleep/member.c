@@ -21,7 +21,7 @@
 #include "storage/procarray.h"
 
 #include "base/datadir/listing.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/part.h"
 #include "core/sleep/history.h"

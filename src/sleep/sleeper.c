@@ -19,7 +19,7 @@
 
 #include "base/datadir/file.h"
 #include "base/job.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "core/sleep/history.h"
 #include "net/keys.h"
 #include "net/tls.h"

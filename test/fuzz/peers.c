@@ -420,6 +420,16 @@ write_note_seeds(const char *dir)
 	SEED("notes", "recall", note, &recall);
 	stand_in.stand_in.reading.locals = (QdbBytes) {(const uint8_t *) "role\0app", 9};
 	SEED("notes", "stand_in_with_locals", note, &stand_in);
+
+	QdbNote		vacancy = {.kind = QDB_NOTE_VACANCY,.vacancy = {0x1234, 80, 60000, false, true}};
+	QdbNote		change = {.kind = QDB_NOTE_SWITCH,.change = {.kind = QDB_SWITCH_SESSION,.lease = 7,.run = 1,.job = 2}};
+
+	change.change.host = (QdbBytes) {(const uint8_t *) "127.0.0.1", 10};
+	change.change.port = (QdbBytes) {(const uint8_t *) "50000", 6};
+	change.change.application_name = (QdbBytes) {(const uint8_t *) "psql", 5};
+	change.change.settings = relations;
+	SEED("notes", "vacancy", note, &vacancy);
+	SEED("notes", "switch", note, &change);
 }
 
 static void

@@ -38,8 +38,8 @@ includes=$(awk -F'"' '
 	}' src/*/*.[ch] src/*/*/*.[ch] src/*/*/*/*.[ch])
 
 features=$(sed -nE 's/^\tF\((\w+)\).*/\1/p' src/base/feature.h | paste -sd '|')
-engine='server|net|raft|api|session|failover|resync|slots|wal|witness|http|router/backend|(core|base|cluster)(/.*)?'
-common='core(/.*)?|server|base(/.*)?|stock:.*'
+engine='net|raft|api|session|failover|resync|slots|wal|witness|http|router/backend|(core|server|base|cluster)(/.*)?'
+common='(core|server|base)(/.*)?|stock:.*'
 
 for dir in src/*/ src/router/*/; do
 	folder=${dir#src/}
@@ -50,7 +50,7 @@ for dir in src/*/ src/router/*/; do
 	operator) allowed='operator|core/operator' ;;
 	core) allowed='core(/.*)?' ;;
 	raft) allowed='core(/.*)?|raft' ;;
-	server) allowed='server|stock:.*' ;;
+	server) allowed='server(/.*)?|stock:.*' ;;
 	base) allowed=$common ;;
 	cluster) allowed="$common|net|raft|cluster(/.*)?" ;;
 	resync) allowed="$common|net|failover|resync" ;;

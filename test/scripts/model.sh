@@ -209,6 +209,16 @@ run "a_recall_ends_before_its_command" violated "-DEARLY_GRANT"
 run "a_recall_ends_without_a_position" violated "-DNO_POSITION"
 run "a_backend_is_exposed_too_late" violated "-DLATE_EXPOSURE"
 
+model=pool
+run "pool" holds ""
+run "jobs_are_taken_from_an_open_run" violated "-DNO_CLOSE"
+run "a_backend_continues_a_closed_run" violated "-DBLIND_ANSWER"
+run "a_job_joins_a_closed_run" violated "-DBLIND_SUBMIT"
+run "a_finished_run_stays_open" violated "-DSTAYS_OPEN"
+run "an_answer_before_its_response" violated "-DLATE_CELL"
+run "a_damaged_word_is_trusted" violated "-DNO_WORD_CHECK"
+run "a_damaged_cell_is_trusted" violated "-DNO_CELL_CHECK"
+
 model=home
 run "home" holds ""
 exhaustive "home_with_two_events" holds "-DEVENTS=2"

@@ -28,9 +28,18 @@ an_unknown_library_has_state(void)
 	CHECK(!qdb_library_is_stateless("own", "other") && qdb_library_is_stateless("own", "other, own"));
 }
 
+static void
+a_library_with_connections_is_not_shared(void)
+{
+	CHECK(qdb_library_is_shareable("$libdir/plpgsql", "") && qdb_library_is_shareable("own", "own"));
+	CHECK(!qdb_library_is_shareable("own", "") && !qdb_library_is_shareable("$libdir/postgres_fdw", ""));
+	CHECK(!qdb_library_is_shareable("/usr/lib/dblink.so", "dblink"));
+}
+
 static const Test tests[] = {
 	TEST(a_list_names_files),
 	TEST(an_unknown_library_has_state),
+	TEST(a_library_with_connections_is_not_shared),
 };
 
 int

@@ -155,6 +155,7 @@ static void
 requests_have_the_limits_of_the_server(void)
 {
 	CHECK(qdb_client_message_fits('Q', 0x3fffffff) && !qdb_client_message_fits('Q', 0x40000000));
+	CHECK(qdb_client_message_fits('H', 5) && !qdb_client_message_fits('H', 6));
 	CHECK(qdb_client_message_fits('E', 10001) && !qdb_client_message_fits('E', 10002));
 }
 

@@ -34,7 +34,7 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"

@@ -20,7 +20,7 @@
 #include "access/xlog.h"
 #include "access/xlogrecovery.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/symptoms.h"
 #include "cluster/replicas/replicas.h"
 

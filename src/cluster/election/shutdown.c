@@ -18,7 +18,7 @@
 #include "storage/ipc.h"
 
 #include "base/feature.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "cluster/election/election.h"
 #include "cluster/membership/membership.h"
 #include "cluster/part.h"

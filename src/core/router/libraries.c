@@ -51,3 +51,10 @@ qdb_library_is_stateless(const char *path, const char *safe)
 {
 	return qdb_library_is_listed(path, stateless) || qdb_library_is_listed(path, safe);
 }
+
+/* A new backend would open the connections of these two again, but another session must not find them open. */
+bool
+qdb_library_is_shareable(const char *path, const char *safe)
+{
+	return qdb_library_is_stateless(path, safe) && !qdb_library_is_listed(path, "dblink postgres_fdw");
+}

@@ -19,4 +19,7 @@ extern bool qdb_library_is_listed(const char *path, const char *list);
  */
 extern bool qdb_library_is_stateless(const char *path, const char *safe);
 
+/* May a backend in which its code has run serve another session? */
+extern bool qdb_library_is_shareable(const char *path, const char *safe);
+
 #endif							/* QDB_CORE_ROUTER_LIBRARIES_H */

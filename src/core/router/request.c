@@ -125,6 +125,9 @@ qdb_client_message_fits(char type, uint32_t size)
 	bool		large = type == QDB_MSG_QUERY || type == QDB_MSG_FUNCTION_CALL || type == QDB_MSG_BIND ||
 	type == QDB_MSG_PARSE || type == QDB_MSG_COPY_DATA;
 
+	/* The server would skip to the next Sync, which nothing in its response shows. */
+	if (type == QDB_MSG_FLUSH)
+		return size == 1 + sizeof(uint32_t);
 	return size - 1 <= (large ? LARGE_REQUEST_BYTES : SMALL_REQUEST_BYTES);
 }
 
@@ -155,6 +158,8 @@ qdb_request_add_message(QdbClientRequest *request, char type)
 		request->copying = false;
 		request->closed = request->simple;
 	}
+	else if (type == QDB_MSG_COPY_DONE || type == QDB_MSG_COPY_FAIL)
+		request->copied_early = request->messages;
 }
 
 bool
@@ -179,7 +184,7 @@ qdb_request_add_answer(QdbClientRequest *request, char type)
 
 	/* A client that sees BindComplete before it sends Execute knows that the snapshot has been taken. */
 	request->has_results |= !is_description(type) || (type == QDB_MSG_BIND_COMPLETE && request->bound && !request->closed);
-	if (type == QDB_MSG_COPY_IN_RESPONSE)
+	if (type == QDB_MSG_COPY_IN_RESPONSE && request->copied_early <= request->replies)
 	{
 		request->copying = true;
 		request->closed = false;

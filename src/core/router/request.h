@@ -64,6 +64,7 @@ typedef struct QdbClientRequest
 								 * descriptions */
 	uint64_t	messages;		/* number of Parse, Bind, Describe, Execute
 								 * and Close messages */
+	uint64_t	copied_early;	/* that number, when the client last ended a COPY that had not begun */
 	uint64_t	replies;		/* number of completed responses to messages */
 	uint64_t	seen;			/* messages in the current server's response */
 	uint64_t	answered;		/* messages whose response the client has */

@@ -227,6 +227,52 @@ walk_recall(QdbWalker *w, QdbRecall *recall)
 	w->bad |= recall->event > QDB_RECALL_RELOADED || recall->checks > QDB_CHECKS_ALL;
 }
 
+static void
+walk_string(QdbWalker *w, QdbBytes *bytes)
+{
+	walk_sized(w, bytes);
+	w->bad |= bytes->length > 0 && (bytes->data == NULL || bytes->data[bytes->length - 1] != '\0');
+}
+
+static void
+walk_switch(QdbWalker *w, QdbSwitch *change)
+{
+	qdb_walk_u8(w, &change->kind);
+	w->bad |= change->kind > QDB_SWITCH_BACK;
+	if (change->kind == QDB_SWITCH_BACK)
+		return;
+	qdb_walk_u64(w, &change->lease);
+	qdb_walk_u32(w, &change->client_pid);
+	walk_string(w, &change->host);
+	walk_string(w, &change->port);
+	w->bad |= change->host.length == 0 || change->port.length == 0;
+	if (change->kind == QDB_SWITCH_LOGIN)
+		return;
+	walk_string(w, &change->application_name);
+	qdb_walk_u8(w, &change->run);
+	qdb_walk_u16(w, &change->job);
+	qdb_walk_bool(w, &change->lacks_statements);
+	qdb_walk_bool(w, &change->resend);
+	qdb_walk_bool(w, &change->checks_client);
+	qdb_walk_bool(w, &change->has_moved);
+	walk_commit(w, &change->committed);
+	walk_commit(w, &change->seen);
+	walk_sized(w, &change->settings);
+	qdb_walk_u64(w, &change->epoch);
+	qdb_walk_u32(w, &change->last_sequence);
+	walk_sized(w, &change->sequences);
+}
+
+static void
+walk_vacancy(QdbWalker *w, QdbVacancy *vacancy)
+{
+	qdb_walk_u64(w, &vacancy->profile);
+	qdb_walk_u32(w, &vacancy->work_us);
+	qdb_walk_u32(w, &vacancy->idle_timeout_ms);
+	qdb_walk_bool(w, &vacancy->retires);
+	qdb_walk_bool(w, &vacancy->can_log_in);
+}
+
 /* An empty string precedes it. */
 static void
 walk_signature(QdbWalker *w, QdbBytes *bytes)
@@ -295,6 +341,7 @@ walk_note(QdbWalker *w, void *fields)
 			walk_signature(w, &note->signature);
 			break;
 		case QDB_NOTE_SUPPLY:
+		case QDB_NOTE_SHARING:
 			break;
 		case QDB_NOTE_SHAPE:
 			walk_sized(w, &note->shape);
@@ -350,6 +397,15 @@ walk_note(QdbWalker *w, void *fields)
 			break;
 		case QDB_NOTE_RECALL:
 			walk_recall(w, &note->recall);
+			break;
+		case QDB_NOTE_VACANCY:
+			walk_vacancy(w, &note->vacancy);
+			break;
+		case QDB_NOTE_SWITCH:
+			walk_switch(w, &note->change);
+			break;
+		case QDB_NOTE_LEASE:
+			qdb_walk_u64(w, &note->lease);
 			break;
 		default:
 			w->bad = true;

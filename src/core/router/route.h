@@ -30,6 +30,7 @@
 #define QDB_FEATURE_CONFIRM		"c" /* the router answers WANT on every link */
 #define QDB_FEATURE_SPLIT	"a"		/* for the route auto; accepted with the note POSITION */
 #define QDB_FEATURE_STAND_IN	"i" /* likewise; the primary accepts it with the note RECALL */
+#define QDB_FEATURE_SHARE	"p"		/* the router has a pool; accepted with the note SHARING */
 
 /*
  * The router of a cluster link sends QDB_TOKEN_OFFER, the token's ID and the ID of the expected cluster.
@@ -188,7 +189,7 @@ typedef enum QdbOutcome
 #define QDB_SUPPLY_PREPARE		'Q' /* the body is the text of the PREPARE */
 #define QDB_SUPPLY_UNNAMED		'U' /* has a signature as its shape; a Parse
 									 * follows, and gets no ParseComplete */
-#define QDB_SUPPLY_TURN		'T'	/* the body is a TURN or STAND_IN note */
+#define QDB_SUPPLY_TURN		'T'	/* the body is a TURN, STAND_IN or SWITCH note */
 #define QDB_SUPPLY_CANCEL		'X' /* the next request has been canceled; since cluster version 7 */
 #define QDB_SUPPLY_MORE			'+' /* these two follow RESTORE, and end a reply */
 #define QDB_SUPPLY_NO_MORE		'.'
@@ -246,7 +247,7 @@ typedef struct QdbParting
 	char		application_name[QDB_NAME_SIZE];
 	uint64_t	epoch;			/* in which the sequence values were cached */
 	uint32_t	last_sequence;	/* OID of that of lastval(), or 0 */
-	QdbBytes	sequences;		/* packed by server/session.c */
+	QdbBytes	sequences;		/* packed by server/session/state.c */
 	bool		superuser;		/* the user who logged in was one */
 	int64_t		time;			/* a TimestampTz; see qdb_unpack_settings() */
 } QdbParting;
@@ -351,6 +352,46 @@ typedef struct QdbRecall
 	bool		rest_can_wait;	/* the router may keep a REST note until it has another one */
 } QdbRecall;
 
+typedef enum QdbSwitchKind
+{
+	QDB_SWITCH_SESSION,			/* a request of this session follows */
+	QDB_SWITCH_LOGIN,			/* authenticate this client; only the fields up to "port" are set */
+	QDB_SWITCH_BACK				/* the last session keeps the backend for good; no field is set */
+} QdbSwitchKind;
+
+/* Gives a vacant backend to a session, until the backend's next VACANCY note.  That time is a lease. */
+typedef struct QdbSwitch
+{
+	uint8_t		kind;			/* QdbSwitchKind */
+	uint64_t	lease;			/* replaces the ID of the link in receipts */
+	uint32_t	client_pid;		/* as in HELLO */
+	QdbBytes	host;			/* likewise; these three include their terminating zero */
+	QdbBytes	port;
+	QdbBytes	application_name;	/* of the startup packet; empty if that has none */
+	uint8_t		run;			/* the number of a run in base/router/queue.h plus one, or 0 */
+	uint16_t	job;			/* the request's number in that run */
+	bool		lacks_statements;
+	bool		resend;			/* as in the last HOLDS note */
+	bool		checks_client;	/* as in the last CHECKS_CLIENT note */
+	bool		has_moved;		/* its last lease was in another epoch */
+	QdbCommitEnd committed;
+	QdbCommitEnd seen;
+	QdbBytes	settings;
+	uint64_t	epoch;			/* these three are from the last PARTING note */
+	uint32_t	last_sequence;
+	QdbBytes	sequences;
+} QdbSwitch;
+
+/* The backend no longer needs the session.  A PARTING note precedes this one unless the last one is still true. */
+typedef struct QdbVacancy
+{
+	uint64_t	profile;		/* a hash of the defaults, which a switch does not change */
+	uint32_t	work_us;		/* how long the lease has lasted */
+	uint32_t	idle_timeout_ms;	/* the session's idle_session_timeout */
+	bool		retires;		/* it will serve no other session */
+	bool		can_log_in;		/* it accepts QDB_SWITCH_LOGIN */
+} QdbVacancy;
+
 typedef enum QdbNoteKind
 {
 	/* from the router */
@@ -402,7 +443,14 @@ typedef enum QdbNoteKind
 	/* QDB_FEATURE_STAND_IN */
 	QDB_NOTE_PROGRESS,			/* from the backend on a replica: at any time */
 	QDB_NOTE_STAND_IN,			/* from the router: in an item */
-	QDB_NOTE_RECALL				/* from the backend on the primary: before WELCOME, and at any time */
+	QDB_NOTE_RECALL,			/* from the backend on the primary: before WELCOME, and at any time */
+
+	/* QDB_FEATURE_SHARE */
+	QDB_NOTE_SHARING,			/* from the backend: before WELCOME */
+	QDB_NOTE_VACANCY,			/* from the backend: just before ReadyForQuery */
+	QDB_NOTE_SWITCH,			/* from the router: in an item */
+	QDB_NOTE_LEASE				/* from the backend: the first message after a switch.  LEAVE in its place means
+								 * that nothing has been executed. */
 } QdbNoteKind;
 
 typedef struct QdbNote
@@ -461,6 +509,9 @@ typedef struct QdbNote
 		QdbReaderProgress progress;
 		QdbStandIn	stand_in;
 		QdbRecall	recall;
+		QdbVacancy	vacancy;
+		QdbSwitch	change;
+		uint64_t	lease;
 		bool		replayed;	/* if false, the backend exits */
 		struct
 		{

@@ -31,7 +31,7 @@
 #include "utils/snapmgr.h"
 
 #include "base/feature.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/statement/functions.h"
 
 static ClientAuthentication_hook_type next_authentication;
@@ -52,6 +52,9 @@ static bool notifies = false;
 /* This transaction calls pg_cancel_backend() or pg_terminate_backend(). */
 static bool signals = false;
 
+/* A query that has not ended yet calls set_config(). */
+static bool configures = false;
+
 /* The commit in progress has its receipt. */
 static bool has_receipt = false;
 
@@ -60,6 +63,7 @@ static struct sigaction next_quit;
 static void
 check_canceled(void)
 {
+	qdb_check_occupied();
 	qdb_check_kept_cancel();
 	qdb_prepare_to_read();
 }
@@ -79,6 +83,8 @@ post_analyze(QDB_POST_ANALYZE_PARAMS)
 		check_canceled();
 		qdb_check_lost_transaction();
 	}
+	if (qdb_router_shares)
+		qdb_check_analysis(pstate, query);
 	qdb_supply_for_query(query);
 	qdb_take_signature(pstate->p_sourcetext, query, types, ntypes);
 }
@@ -161,6 +167,9 @@ executor_run(QDB_EXECUTOR_RUN_PARAMS)
 	else
 		next_run(QDB_EXECUTOR_RUN_ARGS);
 	qdb_pin_query(query);
+	if (configures && qdb_router_shares)
+		qdb_check_change();
+	configures = false;
 	if (ActivePortal != NULL && !ActivePortal->visible && ActivePortal->name[0] == '\0' &&
 		list_member_ptr(ActivePortal->stmts, query->plannedstmt))
 	{
@@ -228,6 +237,7 @@ before_utility(const Node *node, bool top_level)
 	const TransactionStmt *command = IsA(node, TransactionStmt) ? (const TransactionStmt *) node : NULL;
 	int			kind = command != NULL ? (int) command->kind : -1;
 
+	qdb_check_occupied();
 	if (kind == TRANS_STMT_BEGIN || kind == TRANS_STMT_START)
 		qdb_replay_begin_block();
 	qdb_tell_replay(before_utility, node, top_level);
@@ -303,9 +313,13 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	before_utility(pstmt->utilityStmt, top_level);
 	qdb_supply_before_utility(pstmt->utilityStmt);
 	qdb_track_before_utility(tag);
+	if (qdb_router_shares)
+		qdb_check_command(pstmt->utilityStmt);
 	run_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	qdb_supply_after_utility(kind, pstmt);
 	qdb_track_utility(tag, pstmt, text);
+	if (kind == T_VariableSetStmt && qdb_router_shares)
+		qdb_check_change();
 	if (qdb_session_splits)
 		qdb_split_after_utility(kind);
 	if (!top_level || depth > 0)
@@ -346,12 +360,17 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (access != OAT_FUNCTION_EXECUTE)
 		return;
 	/* The planner and FunctionCall messages also execute functions. */
+	if (!qdb_in_router_work)
+		qdb_check_occupied();
 	qdb_prepare_to_read();
 	qdb_check_lost_transaction();
 	if (qdb_is_reader)
 		qdb_check_reader_function(object_id);
+	if (qdb_router_shares)
+		qdb_check_execution(object_id);
 	object_id = resolve_alias(object_id);
 	notifies |= object_id == F_PG_NOTIFY;
+	configures |= object_id == F_SET_CONFIG;
 	signals |= qdb_is_signal_function(object_id);
 	qdb_tell_replay(before_function, object_id);
 	qdb_check_function_effects(object_id);
@@ -371,6 +390,7 @@ write_commit_receipt(XactEvent event, void *arg)
 	if (!TransactionIdIsValid(xid) || !qdb_is_serving())
 		return;
 	check_may_write();
+	qdb_give_up_run();
 	qdb_write_receipt(xid, event == XACT_EVENT_PRE_COMMIT ? QDB_INTENT_COMMIT : QDB_INTENT_PREPARE, continues || depth > 0);
 	has_receipt = true;
 }
@@ -392,7 +412,8 @@ on_transaction(XactEvent event, void *arg)
 			qdb_fence_caller("prepare a transaction");
 		else
 			qdb_tell_distributed(before_commit);
-		qdb_track_before_commit();
+		if (qdb_track_before_commit() && qdb_router_shares)
+			qdb_check_settings();
 		write_commit_receipt(event, NULL);
 	}
 	else
@@ -414,24 +435,16 @@ on_transaction(XactEvent event, void *arg)
 static void
 quit(int signal_number, siginfo_t * info, void *context)
 {
+	if (qdb_postpone_quit())
+		return;
 	client_min_messages = IsInParallelMode() ? ERROR : WARNING;
 	qdb_pass_signal(&next_quit, signal_number, info, context);
 }
 
 static void
-authenticated(Port *port, int status)
+install_session_hooks(void)
 {
 	struct sigaction on_quit = {.sa_sigaction = quit,.sa_flags = SA_SIGINFO};
-
-	if (qdb_route_hello != NULL)
-		qdb_admit_router(port);
-	if (next_authentication)
-		next_authentication(port, status);
-	if (qdb_route_hello == NULL || status != STATUS_OK)
-		return;
-	qdb_finish_login(port);
-	if (am_walsender)
-		return;
 
 	qdb_wrap_executor_start(QDB_LAYER_ROUTED_SESSION, executor_start, &next_start);
 	qdb_wrap_executor_run(QDB_LAYER_ROUTED_SESSION, executor_run, &next_run);
@@ -452,6 +465,31 @@ authenticated(Port *port, int status)
 		qdb_save_server_defaults();
 	sigaction(SIGQUIT, NULL, &next_quit);
 	sigaction(SIGQUIT, &on_quit, NULL);
+	if (!qdb_router_shares)
+		return;
+	qdb_watch_fitness();
+	qdb_watch_plans();
+	if (!qdb_route_hello->resumes)
+		qdb_begin_greeting();
+}
+
+static void
+authenticated(Port *port, int status)
+{
+	if (qdb_route_hello != NULL)
+		qdb_admit_router(port);
+	if (next_authentication)
+		next_authentication(port, status);
+	if (qdb_route_hello == NULL || status != STATUS_OK)
+		return;
+	if (qdb_login_repeats)
+	{
+		qdb_send_ticket(port);
+		return;
+	}
+	qdb_finish_login(port);
+	if (!am_walsender)
+		install_session_hooks();
 }
 
 void
@@ -473,6 +511,7 @@ qdb_routed_shmem(bool starts)
 	qdb_window_shmem(starts);
 	qdb_queue_shmem(starts);
 	qdb_reasons_shmem(starts);
+	qdb_vacancy_shmem(starts);
 	qdb_commits_shmem(starts);
 	qdb_exposure_shmem(starts);
 	qdb_announcements_shmem(starts);

@@ -39,7 +39,7 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 static QdbNote restore_note;	/* the RESTORE note */
 static QdbNote carry_note;		/* kind is 0 if there is none */
@@ -82,6 +82,7 @@ send_welcome(void)
 	if (qdb_caller_token == 0)
 		qdb_put_note(NULL, &database);
 	qdb_put_note(NULL, &supply);
+	qdb_accept_sharing(&qdb_login_steps);
 	if (hello->epoch != 0)
 		note.welcome.position = GetFlushRecPtr(NULL);
 	if (!hello->resumes)
@@ -177,9 +178,10 @@ continue_move(char status)
 
 /* Handles a ReadyForQuery.  Returns false if it belongs to a move, and so must not be sent. */
 static bool
-end_request(char status)
+end_request(char status, bool *ends_lease)
 {
 	bool		idle = status == 'I';
+	bool		was_asked;
 
 	if (idle)
 		qdb_transaction_lost = false;
@@ -193,8 +195,7 @@ end_request(char status)
 		return false;
 	}
 	qdb_forget_kept_cancel();
-	if (idle && qdb_phase == QDB_PHASE_SERVING)
-		qdb_report_parting();
+	was_asked = idle && qdb_phase == QDB_PHASE_SERVING && qdb_report_parting();
 	qdb_tell_distributed(after_request, status);
 	if (qdb_session_splits)
 		qdb_report_split(status);
@@ -214,6 +215,7 @@ end_request(char status)
 	if (idle)
 		qdb_become_idle();
 	qdb_phase = QDB_PHASE_SERVING;
+	*ends_lease = idle && !was_asked && qdb_offer_backend();
 	return true;
 }
 
@@ -330,6 +332,8 @@ put_ready(char status)
 	MemoryContext context = CurrentMemoryContext;
 	bool		exits = ExitOnAnyError;
 	bool		awaited;
+	bool		ends_lease = false;
+	int			result;
 
 	/*
 	 * After an ERROR the session would continue half restored, or the client
@@ -341,7 +345,7 @@ put_ready(char status)
 	if (qdb_transaction_lost)
 		status = fail_ping(status);
 	qdb_in_router_work = true;
-	awaited = end_request(status);
+	awaited = end_request(status, &ends_lease);
 	qdb_in_router_work = false;
 	if (qdb_is_busy())			/* it may have stopped being repeatable */
 		qdb_become_busy();
@@ -350,7 +354,10 @@ put_ready(char status)
 	RESUME_CANCEL_INTERRUPTS();
 	ExitOnAnyError = exits;
 	MemoryContextSwitchTo(context);
-	return awaited ? qdb_server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
+	result = awaited ? qdb_server_methods->putmessage(QDB_MSG_READY_FOR_QUERY, &status, 1) : 0;
+	if (ends_lease)
+		qdb_vacate();
+	return result;
 }
 
 /*
@@ -423,8 +430,11 @@ put_message(char type, const char *body, size_t length)
 		qdb_phase = QDB_PHASE_LOGIN;
 		qdb_admit_router(MyProcPort);
 	}
-	if (qdb_phase == QDB_PHASE_LEFT)
+	if (qdb_phase == QDB_PHASE_LEFT ||
+		(qdb_router_shares && !qdb_lease_admits(type, (QdbBytes) {(const uint8 *) body, length})))
 		return 0;
+	if (qdb_phase == QDB_PHASE_LOGIN)
+		qdb_record_greeting(type, body, length);
 
 	/* The client may look for the notifier's commit on another connection. */
 	if (type == QDB_MSG_NOTIFICATION && qdb_session_splits && qdb_phase == QDB_PHASE_SERVING)

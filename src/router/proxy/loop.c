@@ -14,12 +14,10 @@
  */
 #include "router/proxy/loop.h"
 
-#include <sys/epoll.h>
-
 #include "postmaster/postmaster.h"
 #include "utils/timestamp.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "core/upgrade/upgrade.h"
 #include "router/proxy/login/login.h"
 
@@ -63,6 +61,7 @@ withdraw_session(QdbSession *session)
 	if (session->split != NULL)
 		qdb_end_split(session);
 	qdb_stop_parting(session);
+	qdb_withdraw_from_sharing(session);
 	qdb_leave_pool_queue(session);
 	qdb_leave_line(session);
 	qdb_leave_accounts(session);
@@ -81,6 +80,7 @@ empty_session(QdbSession *session)
 {
 	qdb_buffer_clear(&session->client.in);
 	qdb_buffer_clear(&session->departure.note);
+	qdb_buffer_clear(&session->share.note);
 	qdb_buffer_clear(&session->parameters);
 	qdb_buffer_clear(&session->state.settings);
 	qdb_buffer_clear(&session->relay.text);
@@ -126,9 +126,12 @@ may_try_link(const QdbSession *session)
 static void
 seek_server(QdbSession *session)
 {
+	bool		waits = waits_for_server(session);
 	QdbNeed		need;
 
-	if (!waits_for_server(session))
+	if (qdb_rely_on_group(session, waits))
+		return;
+	if (!waits)
 	{
 		session->search.held_us = 0;
 		qdb_leave_pool_queue(session);
@@ -141,6 +144,7 @@ seek_server(QdbSession *session)
 		return;
 	if (may_try_link(session))
 		qdb_open_link(session);
+	(void) qdb_rely_on_group(session, waits_for_server(session));
 	tick_within(FAST_TICK_US);
 }
 
@@ -167,6 +171,7 @@ advance_session(QdbSession *session)
 	QdbSocket  *server = &session->link.socket;
 	bool		was_logging_in = session->stage == QDB_CLIENT_LOGIN;
 
+	qdb_check_lease(session);
 	if (session->link.stage != QDB_LINK_NONE && session->link.stage != QDB_LINK_UP)
 		qdb_drive_link(session);
 	if (session->replicates && session->link.stage == QDB_LINK_UP)
@@ -175,6 +180,7 @@ advance_session(QdbSession *session)
 	if (session->split != NULL)
 		qdb_drive_split(session);
 	qdb_relay_answers(session);
+	qdb_end_lease(session);
 	qdb_drive_parting(session);
 	if (retiring && qdb_is_between_transactions(session))
 		end_for_shutdown(session);
@@ -194,6 +200,7 @@ advance_session(QdbSession *session)
 	if (session->stage >= QDB_CLIENT_CLOSING)
 		empty_session(session);
 	qdb_charge_session(session);
+	qdb_count_holder(session);
 
 	/*
 	 * Apply backpressure: stop reading from a socket whose data cannot be
@@ -225,6 +232,7 @@ static void
 detach(void)
 {
 	ereport(LOG, (errmsg("[router] server has exited, the router keeps serving its clients")));
+	qdb_use_queue(false);
 	qdb_socket_watch(&state_wakeup, false);
 	qdb_socket_watch(&postmaster, false);
 	qdb_offer_router_ports();
@@ -401,8 +409,11 @@ review_sessions(void)
 	dlist_iter	iter;
 
 	qdb_ring_alarms();
+	qdb_review_backends(false);
 	if (!qdb_outlook_has_changed())
 		return;
+	qdb_stop_all_runs();
+	qdb_review_backends(false);
 	for (int i = 0; i < list_length(qdb_servers); i++)
 		qdb_requeue_sessions(list_nth(qdb_servers, i));
 	dlist_foreach(iter, &qdb_sessions)
@@ -447,7 +458,8 @@ tick(void)
 	bool		inheriting = qdb_inherit_router_ports(reachable || qdb_links_are_held());
 	dlist_mutable_iter iter;
 
-	qdb_next_tick_us = qdb_router_now_us + (dlist_is_empty(&qdb_sessions) ? LISTEN_US : TICK_US);
+	qdb_next_tick_us = qdb_router_now_us +
+		(dlist_is_empty(&qdb_sessions) && qdb_nshared_links == 0 ? LISTEN_US : TICK_US);
 	qdb_post_router_beat(qdb_router_now_us);
 	if (reachable || qdb_links_are_held())
 		primary_seen_us = qdb_router_now_us;
@@ -501,7 +513,7 @@ tick(void)
 static void
 dispatch(QdbSocket *socket, uint32 events)
 {
-	if (qdb_ready_link_event(socket))
+	if (socket == NULL || qdb_ready_link_event(socket) || qdb_share_event(socket))
 		return;
 	if (socket->owner != NULL)
 		serve(socket, events);
@@ -526,6 +538,7 @@ static const QdbRouterSteps steps = {
 	.lose_link = qdb_lose_link,
 	.give_up_queue = qdb_give_up_queue,
 	.close_replica = qdb_close_replica,
+	.close_shared_backends = qdb_close_shared_backends,
 	.withdraw = withdraw_session,
 	.cancel_by_key = qdb_cancel_by_key,
 	.obey_hold = qdb_obey_hold,
@@ -547,6 +560,7 @@ qdb_run_router(void (*release) (void))
 	primary_seen_us = qdb_router_now_us = qdb_now_us();
 	if (qdb_cluster_link == NULL)
 	{
+		qdb_use_queue(true);
 		qdb_open_router_ports();
 		(void) qdb_refresh_state();
 	}
@@ -563,6 +577,7 @@ qdb_run_router(void (*release) (void))
 			tick();
 		if (qdb_router_stops)
 			break;
+		qdb_dispatch_requests();
 		if (qdb_drive_pools())
 			tick_within(FAST_TICK_US);
 		qdb_serve_lines();
@@ -570,13 +585,12 @@ qdb_run_router(void (*release) (void))
 		/* The members' feed has no regions. */
 		if (detached ? qdb_knows_marks() : !qdb_is_stalled() && qdb_cluster_link == NULL)
 			qdb_rebalance_sessions();
-		n = epoll_wait(qdb_router_epoll, events, lengthof(events),
-					   Max(qdb_next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
+		n = qdb_await_events(events, lengthof(events), Max(qdb_next_tick_us - qdb_router_now_us, 0) / 1000 + 1);
 		qdb_router_now_us = qdb_now_us();
 		qdb_hear_other_routers();
 		for (int i = 0; i < n; i++)
 		{
-			dispatch(events[i].data.ptr, events[i].events);
+			dispatch(qdb_watched_socket(events[i].data.fd), events[i].events);
 			qdb_enforce_budget();
 		}
 	}

@@ -34,7 +34,7 @@
 #include "utils/wait_event.h"
 
 #include "base/monitor/kept_report.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "net/tls.h"
 #include "router/proxy/feed/feed.h"
 #include "server/hooks.h"

@@ -110,8 +110,8 @@ is($dropper->answer, 'C:DROP TABLE Z:I', 'but afterward');
 is($holder->sql('SELECT xact_start FROM pg_stat_activity WHERE pid = pg_backend_pid()'), $began, 'xact_start is that of the original');
 is(start_direct($p, 'SELECT pg_current_snapshot()')->(), '40001', 'a snapshot cannot show that the original has ended');
 cmp_ok($c->sql($p, q{SELECT nextval('down')}), '<', $drawn, 'a sequence does not give out a reused value again');
-is($holder->ask('SAVEPOINT a; SELECT lastval()'), 'C:SAVEPOINT ' . (QuantaCluster::server_version() < 19 ? "T D:$drawn C:SELECT 1 Z:T" : 'E:40001 Z:E'),
-	'the last value of a sequence is restored or refused');
+is($holder->ask('SAVEPOINT a; SELECT lastval()'),
+	"C:SAVEPOINT T D:$drawn C:SELECT 1 Z:T", 'the last value of a sequence is restored');
 is($holder->ask('ROLLBACK TO a; COMMIT'), 'C:ROLLBACK C:COMMIT Z:I', 'the holder of a row lock commits');
 is($waiter->answer, 'T D: C:SELECT 1 C:INSERT 0 1 Z:I', 'and then its waiter');
 is($c->sql($p, q{SELECT string_agg(name, ' ' ORDER BY id) FROM outbox}), 'holder waiter', 'their IDs are in the order of their commits');

@@ -32,8 +32,6 @@ sub await_exit
 	return $c->wait_for(sub { !$admin->{$c}->sql("SELECT pid FROM pg_stat_activity WHERE application_name = '$name'") }, 60, 'its backend exits');
 }
 
-my $sequences_pin = QuantaCluster::server_version() >= 19;
-
 # A step is a request, or a reference to a statement of another session.
 sub compare
 {
@@ -61,8 +59,8 @@ compare('sequences', 'SELECT lastval()', q{SELECT setval('a', 7)}, q{SELECT curr
 	\q{SELECT nextval('b')}, q{SELECT nextval('b'), nextval('a')}, 'SELECT f()', q{SELECT currval('b')}, \q{ALTER SEQUENCE b RESTART 500},
 	q{SELECT currval('b')}, q{SELECT nextval('b')}, (q{SELECT nextval('down')}) x 5, 'SET default_transaction_read_only = on', 'SELECT lastval()',
 	'RESET default_transaction_read_only', ('INSERT INTO t DEFAULT VALUES RETURNING x') x 2, 'SELECT lastval()', q{SELECT nextval('gone')},
-	\'DROP SEQUENCE gone', 'SELECT lastval()', 'SELECT g()', q{SELECT currval('a')}, 'DISCARD SEQUENCES', q{SELECT currval('a')})
-  if !$sequences_pin;
+	\'DROP SEQUENCE gone', 'SELECT lastval()', 'SELECT g()', q{SELECT currval('a')}, 'DISCARD SEQUENCES',
+		q{SELECT currval('a')});
 compare('settings of a library', q{SELECT similarity('a', 'b')}, 'SHOW pg_trgm.similarity_threshold', 'SET pg_trgm.similarity_threshold = 80');
 my $local = q{BEGIN; SET LOCAL timezone = 'Asia/Tokyo'; SET LOCAL datestyle = 'ISO, DMY'};
 compare('literals under SET LOCAL', "$local; PREPARE p AS SELECT timestamptz '2020-01-01', date '01/02/2020'; EXECUTE p; COMMIT",
@@ -72,8 +70,8 @@ compare('literals under SET LOCAL', "$local; PREPARE p AS SELECT timestamptz '20
 my $s = QuantaSession->new($c, 1, application_name => 's');
 for (
 	[ 'CREATE TEMP TABLE x ()', 'DROP TABLE x' ], [ 'LISTEN x', 'UNLISTEN x' ], [ 'BEGIN', 'COMMIT' ],
-	[ 'SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)' ], [ 'DECLARE x CURSOR WITH HOLD FOR SELECT', 'CLOSE x' ],
-	$sequences_pin ? [ q{DO 'BEGIN PERFORM nextval(''a''); END'}, 'DISCARD SEQUENCES' ] : ())
+	[ 'SELECT pg_advisory_lock(1)', 'SELECT pg_advisory_unlock(1)' ],
+	[ 'DECLARE x CURSOR WITH HOLD FOR SELECT', 'CLOSE x' ])
 {
 	my ($pin, $unpin) = @$_;
 	my $pid = $s->sql("$pin; SELECT pg_backend_pid()");

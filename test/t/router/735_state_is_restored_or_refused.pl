@@ -92,7 +92,7 @@ my $listener = session('LISTEN jobs');
 is($worker->sql(q{SELECT string_agg(tenant, ' ') FROM notes}) . ' ' . $worker->ask('COMMIT'), 'a a C:COMMIT Z:I', 'row-level security');
 $c->becomes(sub { $listener->sql('SELECT'); "@{ $listener->{notifications} // [] }" }, 'first second', 'notifications are sent once');
 $listener->sql('UNLISTEN jobs');
-is($audited->ask($current), QuantaCluster::server_version() < 19 ? "T D:$value C:SELECT 1 Z:T" : 'T FATAL:40001 closed', 'currval() after a replay');
+is($audited->ask($current), "T D:$value C:SELECT 1 Z:T", 'currval() after a replay');
 $_->ask('ROLLBACK') for $audited, $random, $differs;
 like(reason(2, $random, 'why_lost'), qr/^No replay was attempted/, 'the view says why a transaction was lost');
 like(reason(2, $differs, 'why_lost'), qr/differed from the original/, 'also if its replay has failed');

@@ -113,8 +113,9 @@ await_release($s);
 is($s->put(execute('s7'), run('EXECUTE s8'), sync)->answer, '2 D:7 C:SELECT 1 1 2 D:8 C:SELECT 1 Z:I', 'a session has many statements');
 await_release($s);
 $s->sql('BEGIN; EXECUTE s9');
-is($s->sql(q{SELECT string_agg(ident, ',') FROM pg_backend_memory_contexts WHERE name = 'CachedPlanSource'}), 'SELECT 9',
-	'its new backend gets only those that it uses');
+like($s->sql(q{SELECT string_agg(ident, ',') FROM pg_backend_memory_contexts WHERE name = 'CachedPlanSource'}),
+	qr/^SELECT 9(?:,SELECT [78])*$/,
+	'its backend gets only those that it uses');
 my $before = router_cpu();
 $s->put((map { close_statement("gone$_") } 1 .. 12_000), sync)->answer;
 timing_ok(router_cpu() - $before, '<', 0.15, 'a Close does not search all statements');

@@ -45,8 +45,9 @@ my @backends = map { $_->sql('SELECT pg_backend_pid()') } @idle;
 router_becomes('clients', 2, 'the logins have gone');
 
 $_->sql('BEGIN') for @idle;
-my $held = begin_login('other');
-router_becomes('queued', 1, 'an authenticated login waits for room');
+my $held = QuantaSession->dial($c, 1)->put(startup(user => 'other', database => 'postgres',
+	options => '-c quantadb.route=auto'));
+router_becomes('queued', 1, 'the login of a session that shares no backends waits for room');
 $idle[0]->sql('COMMIT');
 is($held->answer, 'R K Z:I', 'and gets it from an idle session');
 $idle[1]->sql('COMMIT');

@@ -15,10 +15,6 @@ $staging->sql('CREATE UNLOGGED TABLE u (id serial); INSERT INTO u DEFAULT VALUES
 $session->put(parse('add', 'INSERT INTO t VALUES ($1)'), sync())->answer;
 is($c->sleep_status('state'), '', 'sleep is off by default');
 
-# On PostgreSQL 19, a session with sequence values cannot be released, and would prevent the sleep.
-my $sequences_pin = QuantaCluster::server_version() >= 19;
-$session->sql('DISCARD SEQUENCES') if $sequences_pin;
-
 $c->configure_sleep(sleep_after => '300ms');
 $c->await_sleep;
 is($c->running, 0, 'the servers have stopped');
@@ -26,7 +22,7 @@ like(join(' ', $c->http($r, '/readiness')), qr/^200 .*"asleep": true/, 'the rout
 is($c->metric('asleep'), 1, 'and its metric says that the cluster is asleep');
 is($session->put(execute('add', 1), sync())->answer, '2 C:INSERT 0 1 Z:I', 'a prepared statement wakes the cluster');
 is($session->sql('SHOW work_mem'), '17MB', 'the session has its settings');
-is($session->sql(q{SELECT currval('a'), lastval()}), '5|70', 'and its sequence values') if !$sequences_pin;
+is($session->sql(q{SELECT currval('a'), lastval()}), '5|70', 'and its sequence values');
 
 # The command waits before it stops anything.
 $c->await_sleep;
@@ -45,7 +41,7 @@ QuantaSleep::write_file("$c->{dir}/go", '');
 is($session->answer, '2 C:INSERT 0 1 Z:I', 'and then succeeds');
 cmp_ok($c->calls('wake'), '>', $wakes, 'after a wake');
 is($session->sql(q{SELECT currval('a'), lastval(), nextval('a') > 14}), '5|70|t',
-	'sequence values survive a second sleep, and the cached ones are skipped') if !$sequences_pin;
+	'sequence values survive a second sleep, and the cached ones are skipped');
 is($staging->sql('INSERT INTO u DEFAULT VALUES; DISCARD SEQUENCES; SELECT array_agg(id) FROM u'), '{1,2}',
 	'an unlogged table and its sequence survive, and so does the session that has used them');
 

@@ -18,7 +18,6 @@
  */
 #include "router/backend/login/login.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
@@ -41,38 +40,11 @@
 
 #include "base/status.h"
 #include "base/wal/holdup.h"
-#include "net/channel.h"
 
 #define OPENING_US		INT64CONST(200000)
 
-bool		qdb_client_lacks_tls = false;
-
 static int	role_limit = -1;
 static int	database_limit = -1;
-
-/*
- * pg_hba.conf often trusts loopback addresses, meaning the users of this machine.  A client that is
- * local to another machine therefore keeps that machine's address, as if it had connected directly.
- */
-static void
-take_address(Port *port, const QdbRouteHello *hello)
-{
-	struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,.ai_socktype = SOCK_STREAM};
-	struct addrinfo *found;
-
-	if (getaddrinfo(hello->host, hello->port, &hints, &found) != 0)
-		qdb_reject_link("the router sent an invalid client address");
-	if (!qdb_is_loopback(found->ai_addr) || qdb_is_loopback((struct sockaddr *) &port->raddr.addr) ||
-		hello->member == qdb_shared->identity.member)
-	{
-		memcpy(&port->raddr.addr, found->ai_addr, found->ai_addrlen);
-		port->raddr.salen = found->ai_addrlen;
-		port->remote_host = pstrdup(hello->host);
-		port->remote_port = pstrdup(hello->port);
-		port->remote_hostname = NULL;
-	}
-	freeaddrinfo(found);
-}
 
 /* Consumes one certificate from the front of der. */
 static X509 *
@@ -171,6 +143,8 @@ take_offers(Port *port, const char *name, QdbBytes letters)
 	/* The route can be the default of a port, so the client may not have named it. */
 	qdb_session_splits = qdb_caller_token == 0 && is_offered(letters, QDB_FEATURE_SPLIT);
 	qdb_router_follows = qdb_session_splits && is_offered(letters, QDB_FEATURE_STAND_IN);
+	qdb_router_shares = qdb_caller_token == 0 && !qdb_session_splits && qdb_distribution == NULL &&
+		is_offered(letters, QDB_FEATURE_SHARE);
 	if (qdb_session_splits)
 		port->guc_options = lappend(lappend(port->guc_options, pstrdup("quantadb.route")), pstrdup("auto"));
 }
@@ -214,8 +188,8 @@ take_parameters(Port *port, QdbBytes parameters)
  * link.  Overriding ssl_in_use is safe because PostgreSQL does no I/O until its next message, which
  * restores the flag.
  */
-static void
-override_ssl_in_use(Port *port)
+void
+qdb_override_ssl_in_use(Port *port)
 {
 	port->ssl_in_use = qdb_route_hello->server_certificate.length > 0;
 	qdb_client_lacks_tls = !port->ssl_in_use;
@@ -240,7 +214,7 @@ qdb_after_sasl_offer(Port *port)
 	if (pq_peekbyte() == EOF)
 		proc_exit(0);			/* psql disconnects to prompt for a password */
 	pq_endmsgread();
-	override_ssl_in_use(port);
+	qdb_override_ssl_in_use(port);
 }
 
 static bool
@@ -297,8 +271,8 @@ qdb_accept_router(Port *port)
 	take_parameters(port, hello->parameters);
 	if (qdb_caller_token != 0 ? !is_valid_for_caller(hello) : hello->caller.cluster_id[0] != '\0')
 		qdb_reject_link("the router's greeting does not match its credentials");
-	if (qdb_caller_token == 0)
-		take_address(port, hello);
+	if (qdb_caller_token == 0 && !qdb_take_address(port, hello->member, hello->host, hello->port))
+		qdb_reject_link("the router sent an invalid client address");
 	qdb_expect_client_certificates();
 	if (hello->client_certificate.length > 0 && qdb_has_client_cas())
 		take_client_certificate(port, hello);
@@ -314,7 +288,7 @@ qdb_accept_router(Port *port)
 
 	/* A cluster link's client is on loopback, and the rest is encrypted. */
 	if (qdb_caller_token == 0)
-		override_ssl_in_use(port);
+		qdb_override_ssl_in_use(port);
 }
 
 /* Runs before the client is asked for credentials, so that the router can still try another node. */
@@ -415,24 +389,34 @@ look_up_connection_limits(const Port *port)
 	table_close(databases, AccessShareLock);
 }
 
+bool
+qdb_has_connection_limits(void)
+{
+	return role_limit >= 0 || database_limit >= 0;
+}
+
 void
 qdb_report_connection_limits(void)
 {
 	char		body[sizeof(QDB_LIMITS_PARAMETER) + 32];
 	int			length;
 
-	if (role_limit < 0 && database_limit < 0)
+	if (!qdb_has_connection_limits())
 		return;
 	length = snprintf(body, sizeof(body), "%s%c%d %d", QDB_LIMITS_PARAMETER, '\0', role_limit, database_limit);
 	pq_putmessage(QDB_MSG_PARAMETER_STATUS, body, length + 1);
+}
+
+void
+qdb_send_ticket(const Port *port)
+{
+	qdb_put_note(NULL, &(QdbNote) {.kind = QDB_NOTE_TICKET,.ticket = make_ticket(port)});
 }
 
 /* Called after PostgreSQL has authenticated the client. */
 void
 qdb_finish_login(Port *port)
 {
-	QdbNote		note = {.kind = QDB_NOTE_TICKET};
-
 	/*
 	 * The ident server was queried about a connection to this port, which is
 	 * not the client's connection.
@@ -445,12 +429,14 @@ qdb_finish_login(Port *port)
 		qdb_install_shutdown_grace();
 	qdb_login_is_superuser = superuser_arg(get_role_oid(port->user_name, true));
 	if (qdb_route_hello->resumes)
+	{
 		check_ticket(port, &qdb_route_hello->ticket);
+		qdb_restore_rule(port);
+	}
 	else
 	{
 		if (qdb_caller_token == 0 && !qdb_login_is_superuser)
 			look_up_connection_limits(port);
-		note.ticket = make_ticket(port);
-		qdb_put_note(NULL, &note);
+		qdb_send_ticket(port);
 	}
 }

@@ -18,7 +18,7 @@
 #include "storage/ipc.h"
 #include "utils/ps_status.h"
 
-#include "base/router_feed.h"
+#include "base/router/feed.h"
 #include "core/link/cluster_link.h"
 
 #define POLL_MS				10

@@ -14,7 +14,7 @@
 #include <signal.h>
 #include <time.h>
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "server/signals.h"
 
 #define REPEAT_NS	(10 * 1000 * 1000)

@@ -21,7 +21,7 @@
 #include "storage/ipc.h"
 
 #include "base/monitor/consistency.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/status.h"
 #include "net/pass.h"
 
@@ -367,4 +367,5 @@ qdb_check_router(const QdbRouteHello *hello)
 	if (router_certificate.cert != NULL && has_issuer_key)
 		issue_pass(hello);
 	explicit_bzero(issuer_key, sizeof(issuer_key));
+	has_issuer_key = false;
 }

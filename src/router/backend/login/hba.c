@@ -73,3 +73,10 @@ qdb_rule_accepts(UserAuth method)
 {
 	return required_method == uaTrust || required_method == uaCert || required_method == method;
 }
+
+/* A shared backend compares the rules of other addresses with its own. */
+void
+qdb_restore_rule(Port *port)
+{
+	port->hba->auth_method = required_method;
+}

@@ -15,16 +15,27 @@
 /* ---- accept.c ---- */
 extern void qdb_accept_router(Port *port);
 extern void qdb_admit_router(Port *port);
+extern void qdb_override_ssl_in_use(Port *port);
 extern void qdb_restore_ssl_in_use(Port *port);
 extern void qdb_after_sasl_offer(Port *port);
 extern void qdb_finish_login(Port *port);
+extern void qdb_send_ticket(const Port *port);
+extern bool qdb_has_connection_limits(void);
 extern void qdb_report_connection_limits(void);
+
+/* ---- repeat.c ---- */
+extern const QdbLoginSteps qdb_login_steps;
+
+/* Called after the first authentication, and then for each message of that login. */
+extern void qdb_begin_greeting(void);
+extern void qdb_record_greeting(char type, const char *body, size_t length);
 
 /* ---- hba.c ---- */
 extern void qdb_skip_password(void);
 
 /* Does a login by this method satisfy the rule that matches the session on this server? */
 extern bool qdb_rule_accepts(UserAuth method);
+extern void qdb_restore_rule(Port *port);
 
 /* ---- grace.c: called once a routed session has logged in ---- */
 extern void qdb_install_shutdown_grace(void);

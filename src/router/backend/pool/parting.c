@@ -18,93 +18,23 @@
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "storage/proc.h"
-#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 #include "base/monitor/rights.h"
-#include "base/router_pool.h"
-#include "base/router_shmem.h"
+#include "base/router/pool.h"
+#include "base/router/shmem.h"
 #include "base/rows.h"
 #include "server/client.h"
 #include "server/process.h"
-#include "server/session.h"
+#include "server/session/state.h"
 #include "server/settings.h"
 
 #define CURRENT_US		INT64CONST(1000000) /* the lag of a current replica */
 
 bool		qdb_login_is_superuser = false;
 
-static Oid	last_sequence;
-
 PG_FUNCTION_INFO_V1(qdb_sql_released_sessions);
 PG_FUNCTION_INFO_V1(qdb_sql_terminate_released);
-
-/*
- * Runs a check in a transaction of its own, and returns the code of its error, or 0.  The client's next request
- * is waiting, so the check does not wait for locks.
- */
-static int
-try_check(void (*check) (void))
-{
-	MemoryContext context = CurrentMemoryContext;
-	uint32		interrupts_held = InterruptHoldoffCount;
-	uint32		cancels_held = QueryCancelHoldoffCount;
-	int			lock_timeout = LockTimeout;
-	bool		exits = ExitOnAnyError;
-	volatile int code = 0;
-
-	StartTransactionCommand();
-	XactIsoLevel = XACT_READ_COMMITTED;
-	qdb_lift_transaction_timeout();
-	PG_TRY();
-	{
-		ExitOnAnyError = false;
-		QueryCancelHoldoffCount = 0;
-		LockTimeout = 1;
-		PushActiveSnapshot(GetTransactionSnapshot());
-		check();
-		PopActiveSnapshot();
-		CHECK_FOR_INTERRUPTS();
-	}
-	PG_CATCH();
-	{
-		code = geterrcode();
-		MemoryContextSwitchTo(context);
-		FlushErrorState();
-	}
-	PG_END_TRY();
-	ExitOnAnyError = exits;
-	LockTimeout = lock_timeout;
-	InterruptHoldoffCount = interrupts_held;
-	QueryCancelHoldoffCount = cancels_held;
-	AbortCurrentTransaction();
-	MemoryContextSwitchTo(context);
-	return code;
-}
-
-static void
-find_last_sequence(void)
-{
-	last_sequence = qdb_last_sequence();
-}
-
-static bool
-pack_sequences(QdbParting *parting)
-{
-	StringInfoData packed;
-	int			code;
-
-	if (!qdb_has_sequence_values())
-		return true;
-	initStringInfo(&packed);
-	if (!qdb_pack_sequence_values(&packed) || packed.len > QDB_NOTE_MAX_BYTES / 2)
-		return false;
-	code = try_check(find_last_sequence);
-	parting->last_sequence = code == 0 ? last_sequence : InvalidOid;
-	parting->sequences.data = (const uint8 *) packed.data;
-	parting->sequences.length = packed.len;
-	return code == 0 || code == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE;
-}
 
 /* Even the trusted variants of these languages have global variables.  A library defines its settings when loaded. */
 static bool
@@ -132,20 +62,16 @@ was_asked(void)
 		qdb_next_message_is(QDB_MSG_FLUSH);
 }
 
-/* Called at the end of a request, outside a transaction. */
-void
-qdb_report_parting(void)
+/* Called outside a transaction. */
+QdbNote
+qdb_make_parting_note(void)
 {
-	QdbNote		note;
+	QdbNote		note = {.kind = QDB_NOTE_PARTING};
 	QdbParting *parting = &note.parting;
 	int64		lag_bytes;
 	int64		lag_us;
 
-	if (!was_asked())
-		return;
-	memset(&note, 0, sizeof(note));
-	note.kind = QDB_NOTE_PARTING;
-	parting->stays = has_interpreter() || !pack_sequences(parting);
+	parting->stays = has_interpreter() || !qdb_describe_values(parting);
 	parting->unfit = !qdb_serves_route();
 	(void) qdb_replica_lag_exceeded(&lag_bytes, &lag_us);
 	parting->lags = RecoveryInProgress() && (lag_us < 0 || (lag_bytes != 0 && lag_us > CURRENT_US));
@@ -159,7 +85,20 @@ qdb_report_parting(void)
 	qdb_publish_reason(QDB_REASON_STAYS, !parting->stays ? NULL :
 					   has_interpreter() ? "The session has loaded a procedural language with global variables." :
 					   "The session has sequence values that a new backend could not restore.");
+	return note;
+}
+
+/* Called at the end of a request, outside a transaction.  Returns false if the router has not asked. */
+bool
+qdb_report_parting(void)
+{
+	QdbNote		note;
+
+	if (!was_asked())
+		return false;
+	note = qdb_make_parting_note();
 	qdb_put_note(NULL, &note);
+	return true;
 }
 
 /*

@@ -12,7 +12,8 @@
 
 extern bool qdb_login_is_superuser;
 
-extern void qdb_report_parting(void);
+extern QdbNote qdb_make_parting_note(void);
+extern bool qdb_report_parting(void);
 extern void qdb_restore_parting(const QdbParting *parting);
 extern void qdb_leave_stalled_replica(void);
 

@@ -113,7 +113,10 @@ overtake_results(const QdbNote *note)
 	if (qdb_route_hello->epoch != 0 || proc_exit_inprogress || !can_withhold_results() || !can_be_resent())
 		return false;
 	initStringInfo(&message);
+	if (qdb_lease != 0)			/* that note may be among the unsent ones */
+		qdb_put_note(&message, &(QdbNote) {.kind = QDB_NOTE_LEASE,.lease = qdb_lease});
 	qdb_put_note(&message, note);
+	qdb_needs_link = true;
 	MyProcPort->noblock = false;
 	while (message.cursor < message.len)
 	{

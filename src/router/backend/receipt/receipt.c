@@ -138,6 +138,14 @@ qdb_next_receipts(void)
 	qdb_request_has_receipt = overflowed = expects_tag = false;
 }
 
+/* The receipts of one session must not seem to continue the request of another. */
+void
+qdb_begin_receipts(uint64 lease)
+{
+	qdb_lease = lease;
+	request_number = 0;
+}
+
 /* If the session has to leave now, the router must not conclude that nothing was committed. */
 void
 qdb_keep_request_in_doubt(void)
@@ -164,7 +172,8 @@ static XLogRecPtr
 insert_receipt(TransactionId xid, QdbIntent intent, QdbOutcome outcome)
 {
 	Receipt		receipt = {
-		.link = qdb_route_hello->link.id,.request_number = request_number,.serial = serial,.xid = xid,.intent = intent,.outcome = outcome
+		.link = qdb_lease != 0 ? qdb_lease : qdb_route_hello->link.id,.request_number = request_number,
+		.serial = serial,.xid = xid,.intent = intent,.outcome = outcome
 	};
 	xl_logical_message header;
 	StringInfoData answer;

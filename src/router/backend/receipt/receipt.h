@@ -16,6 +16,7 @@
 extern void qdb_keep_answer(char type, const char *body, size_t length);
 extern bool qdb_kept_answer(QdbBytes *answer);
 extern void qdb_next_receipts(void);
+extern void qdb_begin_receipts(uint64 lease);
 
 /* Records the tag of a completed statement, which PostgreSQL sends only after the commit. */
 extern void qdb_expect_tag(CommandTag tag, uint64 rows);

@@ -32,7 +32,7 @@
 #include "optimizer/optimizer.h"
 #include "server/executor.h"
 #include "server/handlers.h"
-#include "server/session.h"
+#include "server/session/state.h"
 #include "storage/bufmgr.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"

@@ -13,7 +13,7 @@
 
 #include "miscadmin.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "core/link/cluster_link.h"
 #include "net/pass.h"
 #include "storage/ipc.h"

@@ -97,6 +97,29 @@ qdb_check_history(void)
 						errhint("Reconnect and repeat the queries.")));
 }
 
+/*
+ * For a session that takes over a shared backend.  A replica may have restarted or been rewound since its last lease.
+ */
+bool
+qdb_has_history(const QdbCommitEnd *position)
+{
+	TimeLineID	timeline;
+
+	if (position->timeline == 0)
+		return true;
+	if (!RecoveryInProgress())
+		return qdb_primary_has_position(position);
+	return GetCurrentReplayRecPtr(&timeline) >= position->lsn &&
+		(position->timeline == timeline || is_in_history(position, timeline));
+}
+
+/* Its router has only what that session's own backends have reported. */
+void
+qdb_adopt_seen(QdbCommitEnd seen)
+{
+	sent_seen = seen;
+}
+
 /* Would a read-only session see older data on this replica than it has already seen? */
 bool
 qdb_is_behind_session(void)

@@ -27,7 +27,7 @@
 
 #include "base/datadir/marked.h"
 #include "base/monitor/rights.h"
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "base/rows.h"
 #include "base/status.h"
 #include "core/router/carry.h"
@@ -39,7 +39,8 @@
 typedef struct Entry
 {
 	pid_t		pid;			/* 0 if the entry is free */
-	pid_t		client_pid;		/* PID of its first backend, if it has moved */
+	pid_t		client_pid;		/* the one that its client knows, or 0 if that is "pid" */
+	bool		signaled;		/* it has been found by that */
 	uint64		link;
 	uint64		member;			/* the member that runs its router */
 	uint64		token;			/* or the link token of that router */
@@ -135,6 +136,8 @@ qdb_register_routed_session(void)
 {
 	const QdbCaller *caller = &qdb_route_hello->caller;
 
+	if (own != NULL)
+		return;
 	own = &sessions->entries[MyProc - ProcGlobal->allProcs];
 	own->client_pid = (pid_t) qdb_route_hello->client_pid;
 	own->link = qdb_route_hello->link.id;
@@ -143,7 +146,7 @@ qdb_register_routed_session(void)
 	own->caller = hash_bytes_extended((const unsigned char *) caller->cluster_id, strlen(caller->cluster_id),
 									  qdb_caller_token);
 	own->caller_epoch = caller->epoch;
-	own->superseded = false;
+	own->superseded = own->signaled = false;
 	own->tls = qdb_route_hello->server_certificate.length > 0;
 	own->moved = qdb_route_hello->resumes;
 	own->activity = QDB_ACTIVITY_IDLE;
@@ -179,7 +182,7 @@ qdb_end_revoked_sessions(const QdbState *state)
 
 /*
  * Returns the number of moved sessions whose clients know them by this PID, and sets *backend for one
- * of them.
+ * of them.  The caller is going to signal that backend, which must then not serve another session.
  */
 int
 qdb_find_moved_session(pid_t client_pid, pid_t *backend)
@@ -188,16 +191,30 @@ qdb_find_moved_session(pid_t client_pid, pid_t *backend)
 
 	for (int i = 0; client_pid != 0 && i < MaxBackends; i++)
 	{
-		pid_t		pid = sessions->entries[i].pid;
+		volatile Entry *entry = &sessions->entries[i];
+		pid_t		pid = entry->pid;
 
 		pg_read_barrier();
-		if (pid != 0 && sessions->entries[i].client_pid == client_pid)
+		if (pid == 0 || entry->client_pid != client_pid)
+			continue;
+		entry->signaled = true;
+		pg_memory_barrier();
+		if (entry->client_pid == client_pid)
 		{
 			*backend = pid;
 			matches++;
 		}
 	}
 	return matches;
+}
+
+/* Returns true if a signal may be on its way for an earlier one. */
+bool
+qdb_publish_client_pid(pid_t client_pid)
+{
+	own->client_pid = client_pid;
+	pg_memory_barrier();
+	return own->signaled;
 }
 
 bool

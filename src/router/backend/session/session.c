@@ -23,9 +23,14 @@ const QdbRouteHello *qdb_route_hello = NULL;
 const QdbReplayHooks *qdb_replay = NULL;
 const PQcommMethods *qdb_server_methods;
 QdbPhase	qdb_phase = QDB_PHASE_STARTUP;
+bool		qdb_client_lacks_tls = false;
 bool		qdb_transaction_lost = false;
 bool		qdb_request_has_receipt = false;
 bool		qdb_session_splits = false;
+bool		qdb_router_shares = false;
+uint64		qdb_lease = 0;
+bool		qdb_needs_link = true;
+bool		qdb_is_tainted = false;
 
 bool
 qdb_is_serving(void)

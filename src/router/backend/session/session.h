@@ -71,6 +71,18 @@ extern bool qdb_request_has_receipt;
 /* The session has the route auto. */
 extern bool qdb_session_splits;
 
+/* The router has a pool, and may give this backend to other sessions; see share/lease.c. */
+extern bool qdb_router_shares;
+
+/* That of the last SWITCH note, or 0. */
+extern uint64 qdb_lease;
+
+/* The current response must go through the link, because something else has. */
+extern bool qdb_needs_link;
+
+/* Code has run here that may have left something which another session must not find. */
+extern bool qdb_is_tainted;
+
 /* The open transaction block is a placeholder for one that was lost with the previous backend. */
 extern bool qdb_transaction_lost;
 
@@ -112,6 +124,7 @@ extern void qdb_registry_shmem(bool starts);
 extern void qdb_register_routed_session(void);
 extern bool qdb_session_is_superseded(void);
 extern int	qdb_find_moved_session(pid_t client_pid, pid_t *backend);
+extern bool qdb_publish_client_pid(pid_t client_pid);
 extern void qdb_end_former_backend(uint64 link);
 extern void qdb_cancel_backend_of_link(uint64 link);
 extern bool qdb_is_draining(void);
@@ -151,6 +164,8 @@ extern char *qdb_describe_pins(int backend, uint16 pins);
 /* ---- history.c ---- */
 extern void qdb_check_history(void);
 extern bool qdb_primary_has_position(const QdbCommitEnd *position);
+extern bool qdb_has_history(const QdbCommitEnd *position);
+extern void qdb_adopt_seen(QdbCommitEnd seen);
 extern bool qdb_is_behind_session(void);
 extern void qdb_report_seen(void);
 

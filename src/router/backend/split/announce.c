@@ -206,6 +206,7 @@ process_utility(PlannedStmt *pstmt, const char *text, bool read_only_tree, Proce
 	}
 	PG_TRY();
 	{
+		qdb_make_room_for(pstmt->utilityStmt);
 		announce();
 		next_utility(pstmt, text, read_only_tree, context, params, environment, dest, completion);
 	}

@@ -26,7 +26,7 @@
 #include "utils/syscache.h"
 
 #include "base/epoch_record.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "core/router/lock_log.h"
 
 typedef struct Commits

@@ -12,9 +12,9 @@
 #include "router/backend/split/guard.h"
 
 #include "miscadmin.h"
-#include "server/session.h"
+#include "server/session/state.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 #define MAX_LOCALS_BYTES	(64 * 1024)
 

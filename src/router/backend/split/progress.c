@@ -19,7 +19,7 @@
 #include "utils/backend_status.h"
 #include "utils/timeout.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 #define FIRST_MS		50
 #define AGAIN_MS		100

@@ -35,7 +35,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/statement/functions.h"
 #include "base/statement/traits.h"
 #include "base/wal/holdup.h"

@@ -16,7 +16,7 @@
 #include "server/signals.h"
 #include "tcop/tcopprot.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 static QdbChecks checks = QDB_CHECKS_ALL;	/* as the router knows it */
 static bool rest_can_wait = false;	/* likewise */

@@ -8,8 +8,8 @@
 #ifndef QDB_ROUTER_BACKEND_SPLIT_SPLIT_H
 #define QDB_ROUTER_BACKEND_SPLIT_SPLIT_H
 
-#include "router/backend/pool/parting.h"
 #include "router/backend/replay/replay.h"
+#include "router/backend/share/share.h"
 
 /* ---- commits.c: in all sessions ---- */
 

@@ -29,7 +29,7 @@
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 #define CHANGED "Another transaction has locked a table exclusively after this one had read it on a replica."
 #define UNREPEATABLE "The part of the transaction that ran on a replica cannot be replayed."

@@ -20,7 +20,7 @@
 #include "utils/timestamp.h"
 
 #include "base/epoch_record.h"
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 #include "base/wal/holdup.h"
 #include "core/router/split.h"
 

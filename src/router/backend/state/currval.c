@@ -3,7 +3,8 @@
  * currval.c
  *		Keep a function from taking a lost value of currval() or lastval() for one that never existed.
  *
- * The values change with every insert, so they are not sent to the router, and are lost with their backend.
+ * The values change with every insert, so the router gets them only when the session gives up its backend (values.c).
+ * Otherwise they are lost with that backend.
  * PostgreSQL then reports that they are not yet defined.  A client sees that error, but an exception handler
  * would act on it, and store something else than it would have without the move.
  *
@@ -17,15 +18,14 @@
 #include "utils/memutils.h"
 
 #include "server/handlers.h"
-#include "server/session.h"
+#include "server/session/state.h"
 
 /* A longer list of sequences is replaced by one entry that stands for all of them. */
 #define MAX_SEQUENCES	64
 #define ANY_SEQUENCE	InvalidOid
 
 static List *lost = NIL;
-static List *former = NIL;		/* those that had values in the previous backend */
-static int	npacked = 0;		/* of those that have values in this one */
+static List *named = NIL;		/* those that have values, as far as the router is told */
 
 static void check_error(void *arg);
 static ErrorContextCallback watcher = {.callback = check_error};
@@ -90,28 +90,32 @@ qdb_lose_all_values(void)
 	lost = add_sequence(lost, ANY_SEQUENCE);
 }
 
-/* Called after DISCARD SEQUENCES. */
+/* Called after DISCARD SEQUENCES, and before the settings are replaced. */
 void
-qdb_forget_lost_values(void)
+qdb_forget_sequence_names(void)
 {
 	list_free(lost);
-	lost = NIL;
+	list_free(named);
+	lost = named = NIL;
 }
 
 bool
 qdb_has_new_sequences(void)
 {
-	return npacked <= MAX_SEQUENCES && list_length(qdb_list_drawn_sequences()) != npacked;
+	return list_length(named) <= MAX_SEQUENCES && list_difference_oid(qdb_list_drawn_sequences(), named) != NIL;
 }
 
+/* A shared backend may not have been given the values of all sequences that are named; see values.c. */
 void
 qdb_pack_sequence_names(StringInfo packed)
 {
-	List	   *drawn = qdb_list_drawn_sequences();
 	ListCell   *cell;
 
-	npacked = list_length(drawn);
-	foreach(cell, npacked <= MAX_SEQUENCES ? drawn : list_make1_oid(ANY_SEQUENCE))
+	foreach(cell, list_difference_oid(qdb_list_drawn_sequences(), named))
+	{
+		named = add_sequence(named, lfirst_oid(cell));
+	}
+	foreach(cell, named)
 	{
 		appendStringInfo(packed, "%c%u\n", QDB_EXTRA_DRAWN, lfirst_oid(cell));
 	}
@@ -127,7 +131,7 @@ qdb_restore_sequence_name(Oid sequence, bool is_lost)
 	if (is_lost)
 		lost = add_sequence(lost, sequence);
 	else
-		former = add_sequence(former, sequence);
+		named = add_sequence(named, sequence);
 }
 
 /* Called after a move.  A session that was released has got all its values back. */
@@ -138,8 +142,10 @@ qdb_find_lost_values(void)
 
 	if (qdb_has_sequence_values())
 		return;
-	foreach(cell, former)
+	foreach(cell, named)
 	{
 		lost = add_sequence(lost, lfirst_oid(cell));
 	}
+	list_free(named);
+	named = NIL;
 }

@@ -22,7 +22,7 @@
 
 #include "core/router/libraries.h"
 
-/* The paths of the libraries that the session has loaded since its login, in any backend. */
+/* The paths of the libraries that the session has loaded since its login, or that it has found in a shared backend. */
 static List *loaded = NIL;
 
 /* PostgreSQL's list of libraries only grows at its end.  This many bytes of it have been examined. */
@@ -39,6 +39,15 @@ pin_library(const char *path)
 		name[strlen(name) - strlen(DLSUFFIX)] = '\0';
 	qdb_set_pin(QDB_PIN_EXTENSION, true);
 	qdb_publish_reason(QDB_REASON_LIBRARY, name);
+}
+
+/* A login trigger runs again in the next backend, but not for the next session of this one. */
+static void
+judge_library(const char *path)
+{
+	qdb_is_tainted |= qdb_router_shares && !qdb_library_is_shareable(path, qdb_router_safe_libraries);
+	if (qdb_is_serving() && !qdb_library_is_stateless(path, qdb_router_safe_libraries))
+		pin_library(path);
 }
 
 /* Returns NULL for a function of PostgreSQL itself, or one in SQL or PL/pgSQL. */
@@ -74,17 +83,29 @@ qdb_pin_function_library(Oid function)
 	pin_library(path != NULL ? path : "");
 }
 
-/* Called before any function is used, because its library may have been preloaded.  A login trigger runs again. */
+/* Called before any function is used, because its library may have been preloaded. */
 void
 qdb_check_function_library(Oid function)
 {
-	char	   *path = qdb_is_serving() ? library_of(function) : NULL;
+	char	   *path = qdb_is_serving() || qdb_router_shares ? library_of(function) : NULL;
 
 	if (path == NULL)
 		return;
-	if (!qdb_library_is_stateless(path, qdb_router_safe_libraries))
-		pin_library(path);
+	judge_library(path);
 	pfree(path);
+}
+
+static bool
+is_remembered(const char *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, loaded)
+	{
+		if (strcmp(lfirst(cell), name) == 0)
+			return true;
+	}
+	return false;
 }
 
 /* The directory differs between major versions.  The JIT compiler is slow to load, and defines no settings. */
@@ -94,13 +115,12 @@ remember(const char *path)
 	MemoryContext context;
 	size_t		prefix = strlen(pkglib_path);
 
-	if (qdb_library_is_listed(path, "llvmjit"))
+	if (strncmp(path, pkglib_path, prefix) == 0 && path[prefix] == '/')
+		path = psprintf("$libdir%s", path + prefix);
+	if (qdb_library_is_listed(path, "llvmjit") || is_remembered(path))
 		return;
 	context = MemoryContextSwitchTo(TopMemoryContext);
-	if (strncmp(path, pkglib_path, prefix) == 0 && path[prefix] == '/')
-		loaded = lappend(loaded, psprintf("$libdir%s", path + prefix));
-	else
-		loaded = lappend(loaded, pstrdup(path));
+	loaded = lappend(loaded, pstrdup(path));
 	MemoryContextSwitchTo(context);
 }
 
@@ -118,8 +138,7 @@ qdb_check_new_libraries(void)
 	for (const char *path = paths + examined; qdb_is_serving() && *path != '\0'; path += strlen(path) + 1)
 	{
 		remember(path);
-		if (!qdb_library_is_stateless(path, qdb_router_safe_libraries))
-			pin_library(path);
+		judge_library(path);
 	}
 	examined = size - 1;
 	pfree(paths);
@@ -140,6 +159,8 @@ qdb_pack_libraries(StringInfo packed)
 void
 qdb_restore_library(const char *path)
 {
+	if (is_remembered(path))
+		return;
 	load_file(path, false);
 	remember(path);
 }

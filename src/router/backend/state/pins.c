@@ -41,6 +41,9 @@
  */
 #define UNTIL_DISCARD	(QDB_PIN_UNLOGGED | QDB_PIN_SEED | QDB_PIN_EXTENSION)
 
+/* Pins whose state may be left when they are gone.  The schema of temporary objects is. */
+#define TAINTING		(QDB_PIN_SEED | QDB_PIN_EXTENSION | QDB_PIN_LIBRARY | QDB_PIN_TEMPORARY)
+
 static uint16 pins = 0;
 static bool recheck = false;	/* a pin may have been released */
 static bool may_use_sequence = false;	/* since the last commit */
@@ -245,6 +248,7 @@ qdb_pin_utility(CommandTag tag, const PlannedStmt *pstmt)
 				pins |= QDB_PIN_CURSOR;
 			break;
 		case CMDTAG_DISCARD_ALL:
+			qdb_is_tainted |= (pins & TAINTING) != 0;
 			pins &= ~UNTIL_DISCARD;
 			locks_may_differ = true;
 			break;
@@ -446,6 +450,7 @@ holds_slots(void)
 void
 qdb_drop_unused_pins(void)
 {
+	qdb_is_tainted |= (pins & TAINTING) != 0;
 	if ((pins & QDB_PIN_LOCK) && !holds_locks())
 		pins &= ~QDB_PIN_LOCK;
 	if ((pins & QDB_PIN_SLOT) && !holds_slots())
@@ -520,6 +525,14 @@ void
 qdb_report_pins(void)
 {
 	(void) send_pins(NULL, pins);
+}
+
+/* Called at a switch, with what the router has for the new session.  It has no pins. */
+void
+qdb_adopt_pins(bool is_known, bool resend)
+{
+	sent = is_known;
+	sent_resend = resend;
 }
 
 /* The router reads a receipt only if the transaction has committed, and then its outcome is certain. */

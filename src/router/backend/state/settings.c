@@ -18,11 +18,12 @@
  */
 #include "router/backend/state/custom.h"
 #include "router/backend/state/defaults.h"
+#include "router/backend/state/entries.h"
 
 #include "catalog/pg_authid.h"
 #include "common/hashfn.h"
 #include "libpq/pqformat.h"
-#include "server/session.h"
+#include "server/session/state.h"
 #include "server/settings.h"
 #include "utils/memutils.h"
 
@@ -36,16 +37,6 @@ static const char *const semantic[] = {
 	"IntervalStyle", "lc_monetary", "lc_numeric", "lc_time", "row_security", "search_path", "standard_conforming_strings",
 	"TimeZone", "timezone_abbreviations", "transform_null_equals", "xmlbinary", "xmloption"
 };
-
-typedef struct Entry
-{
-	const char *name;
-	const char *value;
-	GucContext	context;
-	Oid			role;
-	GucSource	source;
-	Oid			named;			/* the role that the value names, if known */
-} Entry;
 
 /* The defaults of this server, before those of the role and the database were applied. */
 static List *server_defaults = NIL;
@@ -87,12 +78,12 @@ preserves_default(const struct config_generic *setting)
 	return false;
 }
 
-static Entry
+static QdbEntry
 default_of(struct config_generic *setting)
 {
 	const char *value = qdb_default_text(setting, false);
 
-	return (Entry)
+	return (QdbEntry)
 	{
 		setting->name, value != NULL ? value : "", setting->reset_scontext, setting->reset_srole, setting->reset_source
 	};
@@ -101,7 +92,7 @@ default_of(struct config_generic *setting)
 static void
 pack_default(StringInfo packed, struct config_generic *setting)
 {
-	Entry		entry = default_of(setting);
+	QdbEntry	entry = default_of(setting);
 
 	appendStringInfo(packed, "%s%c%s%c%d %u %d%c", entry.name, 0, entry.value, 0, entry.context, entry.role, entry.source, 0);
 }
@@ -258,11 +249,11 @@ qdb_save_server_defaults(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		Entry	   *entry;
+		QdbEntry   *entry;
 
 		if (!is_settable(all[i]))
 			continue;
-		entry = palloc(sizeof(Entry));
+		entry = palloc(sizeof(QdbEntry));
 		*entry = default_of(all[i]);
 		entry->name = pstrdup(entry->name);
 		entry->value = pstrdup(entry->value);
@@ -271,20 +262,20 @@ qdb_save_server_defaults(void)
 	MemoryContextSwitchTo(context);
 }
 
-static Entry
+static QdbEntry
 built_in_default(const char *name)
 {
-	return (Entry) {name, NULL, PGC_SUSET, BOOTSTRAP_SUPERUSERID, PGC_S_DEFAULT};
+	return (QdbEntry) {name, NULL, PGC_SUSET, BOOTSTRAP_SUPERUSERID, PGC_S_DEFAULT};
 }
 
-static Entry
+static QdbEntry
 server_default(const char *name)
 {
 	ListCell   *cell;
 
 	foreach(cell, server_defaults)
 	{
-		const Entry *entry = lfirst(cell);
+		const QdbEntry *entry = lfirst(cell);
 
 		if (pg_strcasecmp(entry->name, name) == 0)
 			return *entry;
@@ -310,7 +301,7 @@ lower_source(struct config_generic *setting)
 }
 
 static bool
-has_this_default(struct config_generic *setting, const Entry *entry)
+has_this_default(struct config_generic *setting, const QdbEntry *entry)
 {
 	return strcmp(default_of(setting).value, entry->value) == 0 &&
 		(setting->reset_source == entry->source || (setting->reset_source < PGC_S_GLOBAL && entry->source < PGC_S_GLOBAL));
@@ -321,7 +312,7 @@ has_this_default(struct config_generic *setting, const Entry *entry)
  * without checking them.
  */
 static void
-set_default(const Entry *entry)
+set_default(const QdbEntry *entry)
 {
 	struct config_generic *setting = qdb_look_up_setting(entry->name);
 
@@ -333,20 +324,10 @@ set_default(const Entry *entry)
 								 entry->role, GUC_ACTION_SET, true, ERROR, false);
 }
 
-/*
- * Is this a custom setting that exists but has no default?  An empty default would be passed to its
- * library when that is loaded.
- */
-static bool
-is_only_named(const Entry *entry)
-{
-	return entry->source <= PGC_S_DYNAMIC_DEFAULT && strchr(entry->name, '.') != NULL;
-}
-
 static void
-replace_default(struct config_generic *setting, Entry entry)
+replace_default(struct config_generic *setting, QdbEntry entry)
 {
-	if ((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && is_only_named(&entry))
+	if ((setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 && qdb_is_only_named(&entry))
 	{
 		lower_source(setting);
 		qdb_clear_placeholder(setting);
@@ -364,10 +345,10 @@ has_default_for(List *defaults, const char *name)
 
 	foreach(cell, defaults)
 	{
-		const Entry *entry = lfirst(cell);
+		const QdbEntry *entry = lfirst(cell);
 
 		if (pg_strcasecmp(entry->name, name) == 0)
-			return !is_only_named(entry);
+			return !qdb_is_only_named(entry);
 	}
 	return false;
 }
@@ -389,49 +370,27 @@ restore_defaults(List *defaults)
 	}
 	foreach(cell, defaults)
 	{
-		const Entry *entry = lfirst(cell);
+		const QdbEntry *entry = lfirst(cell);
 
-		if (!is_only_named(entry))
+		if (!qdb_is_only_named(entry))
 			set_default(entry);
-		else if (qdb_look_up_setting(entry->name) == NULL)	/* creates the
-															 * placeholder only */
-			(void) set_config_option(entry->name, "", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SET, false, ERROR, false);
+		else
+			qdb_name_setting(entry->name);
 	}
-}
-
-/* Returns NULL after the last entry. */
-static Entry *
-take_entry(QdbBytes *packed)
-{
-	Entry	   *entry = palloc(sizeof(Entry));
-	const char *rights;
-	int			context;
-	int			source = PGC_S_SESSION;
-
-	if ((entry->name = qdb_take_string(packed)) == NULL)
-		return NULL;
-	entry->value = qdb_take_string(packed);
-	rights = qdb_take_string(packed);
-	if (rights == NULL || sscanf(rights, "%d %u %d", &context, &entry->role, &source) < 2)
-		elog(ERROR, "invalid session settings received from router");
-	entry->context = context;
-	entry->source = source;
-	entry->named = strchr(rights, '@') != NULL ? atooid(strchr(rights, '@') + 1) : InvalidOid;
-	return entry;
 }
 
 static void
 add_primary_default(List **defaults, char *line)
 {
-	Entry		entry = {.context = PGC_SIGHUP,.role = BOOTSTRAP_SUPERUSERID,.source = PGC_S_FILE};
+	QdbEntry	entry = {.context = PGC_SIGHUP,.role = BOOTSTRAP_SUPERUSERID,.source = PGC_S_FILE};
 
 	if (qdb_unpack_primary_default(line, &entry.name, &entry.value))
 		*defaults = lappend(*defaults, memcpy(palloc(sizeof(entry)), &entry, sizeof(entry)));
 }
 
 /* Returns the default role, if the session has one. */
-static Oid
-unpack_extras(QdbBytes packed, List **defaults)
+Oid
+qdb_unpack_extras(QdbBytes packed, List **defaults)
 {
 	const char *text = (const char *) packed.data;
 	uint32		start = packed.length;
@@ -440,6 +399,9 @@ unpack_extras(QdbBytes packed, List **defaults)
 
 	while (start > 0 && text[start - 1] != '\0')
 		start--;
+	qdb_forget_unlogged_use();
+	qdb_forget_custom_names();
+	qdb_forget_sequence_names();
 	if (start == packed.length)
 		return InvalidOid;
 	for (char *line = strtok_r(pnstrdup(text + start, packed.length - start), "\n", &rest); line != NULL;
@@ -463,14 +425,6 @@ unpack_extras(QdbBytes packed, List **defaults)
 	return role;
 }
 
-void
-qdb_refuse_other_role(void)
-{
-	ereport(FATAL, (errcode(ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION),
-					errmsg("the current role of the session has been dropped or renamed"),
-					errdetail("Another role has its name now."), errhint("Reconnect to start a new session.")));
-}
-
 /*
  * "reloaded" says that this server has loaded its configuration while the session had no backend, so that its defaults
  * replace the session's.
@@ -480,28 +434,21 @@ qdb_unpack_settings(QdbBytes packed, bool reloaded)
 {
 	List	   *defaults = NIL;
 	Oid			default_role;
-	Entry	   *entry;
+	QdbEntry   *entry;
 
 	if (!qdb_remove_seal("settings", &packed))
 		ereport(FATAL, (errcode(ERRCODE_PROTOCOL_VIOLATION), errmsg("invalid session settings received from router")));
-	qdb_forget_unlogged_use();
-	qdb_forget_custom_names();
-	default_role = unpack_extras(packed, &defaults);
-	while ((entry = take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
+	default_role = qdb_unpack_extras(packed, &defaults);
+	while ((entry = qdb_take_entry(&packed)) != NULL && entry->source != PGC_S_SESSION)
 	{
-		if (!reloaded || entry->source >= PGC_S_GLOBAL || is_only_named(entry))
+		if (!reloaded || entry->source >= PGC_S_GLOBAL || qdb_is_only_named(entry))
 			defaults = lappend(defaults, entry);
 	}
 	restore_defaults(defaults);
 	if (OidIsValid(default_role) && default_role != qdb_default_role())
 		qdb_refuse_other_role();
-	for (; entry != NULL; entry = take_entry(&packed))
-	{
-		(void) set_config_option_ext(entry->name, entry->value, entry->context, PGC_S_SESSION, entry->role,
-									 GUC_ACTION_SET, true, ERROR, false);
-		if (OidIsValid(entry->named) && entry->named != qdb_role_of_extra(qdb_find_setting(entry->name)->extra))
-			qdb_refuse_other_role();
-	}
+	for (; entry != NULL; entry = qdb_take_entry(&packed))
+		qdb_apply_entry(entry);
 	list_free_deep(server_defaults);
 	server_defaults = NIL;
 }

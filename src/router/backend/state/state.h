@@ -8,6 +8,7 @@
 #ifndef QDB_ROUTER_BACKEND_STATE_STATE_H
 #define QDB_ROUTER_BACKEND_STATE_STATE_H
 
+#include "core/router/sharing.h"
 #include "router/backend/session/session.h"
 
 #include "storage/lockdefs.h"
@@ -22,10 +23,17 @@ extern void qdb_track_close(void);
 extern void qdb_track_function(Oid function);
 extern void qdb_track_set_clause(Oid function);
 extern bool qdb_may_have_changed_settings(void);
-extern void qdb_track_before_commit(void);
+extern bool qdb_track_before_commit(void);	/* true if the commit changes the settings */
 extern void qdb_track_after_transaction(bool committed);
 extern void qdb_put_state_in_receipt(StringInfo answer);
 extern void qdb_report_session_state(bool idle);
+
+/* For a shared backend.  The version changes when a session changes its settings. */
+extern uint64 qdb_settings_version;
+extern QdbBytes qdb_reported_settings(void);
+extern QdbPlanEffect qdb_adopt_settings(QdbBytes packed);
+extern void qdb_adopt_commit(XLogRecPtr end);
+extern void qdb_report_settings_again(void);
 
 /* The kinds of state that travel with the settings.  Each item is a line that begins with its kind. */
 typedef enum QdbExtraKind
@@ -46,8 +54,17 @@ extern void qdb_pack_settings(StringInfo packed);
 extern uint64 qdb_hash_changed_settings(void);
 extern void qdb_reset_settings(void);
 extern void qdb_unpack_settings(QdbBytes packed, bool reloaded);
+extern Oid	qdb_unpack_extras(QdbBytes packed, List **defaults);
 extern void qdb_report_parameters(void);
+
+/* ---- entries.c ---- */
 extern void qdb_refuse_other_role(void);
+
+/* ---- exchange.c ---- */
+
+/* Called outside a transaction. */
+extern QdbPlanEffect qdb_exchange_settings(QdbBytes old, QdbBytes new);
+extern uint64 qdb_hash_defaults(QdbBytes packed);
 
 /* ---- pins.c ---- */
 extern bool qdb_has_pins(void);
@@ -67,6 +84,7 @@ extern void qdb_restore_pins(uint16 carried);
 extern void qdb_recheck_pins(void);
 extern void qdb_drop_unused_pins(void);
 extern void qdb_report_pins(void);
+extern void qdb_adopt_pins(bool is_known, bool resend);
 extern void qdb_put_pins_in_receipt(StringInfo answer);
 extern void qdb_forbid_resend_now(void);
 
@@ -80,11 +98,22 @@ extern void qdb_restore_library(const char *path);
 /* ---- currval.c ---- */
 extern void qdb_watch_lost_values(void);
 extern void qdb_lose_all_values(void);
-extern void qdb_forget_lost_values(void);
+extern void qdb_forget_sequence_names(void);
 extern bool qdb_has_new_sequences(void);
 extern void qdb_pack_sequence_names(StringInfo packed);
 extern void qdb_restore_sequence_name(Oid sequence, bool is_lost);
 extern void qdb_find_lost_values(void);
+
+/* ---- values.c ---- */
+
+/* Called at a switch, outside a transaction.  "keeps_cache" is as for qdb_unpack_sequence_values(). */
+extern void qdb_adopt_values(QdbBytes values, Oid last, bool keeps_cache);
+extern void qdb_provide_values(Oid function);
+extern void qdb_discard_values(void);
+extern bool qdb_values_may_have_changed(void);	/* since the switch */
+
+/* Called outside a transaction.  Returns false if a new backend could not restore them. */
+extern bool qdb_describe_values(QdbParting *parting);
 
 /* ---- unlogged.c ---- */
 extern bool qdb_has_used_unlogged(void);

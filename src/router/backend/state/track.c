@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 #include "mb/pg_wchar.h"
 #include "server/executor.h"
+#include "server/session/placeholders.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -26,8 +27,11 @@
 
 #define SETTINGS_BYTES	(QDB_NOTE_MAX_BYTES / 2)
 
-static bool may_have_changed = false;	/* this transaction may have changed
-										 * settings */
+uint64		qdb_settings_version = 0;
+
+static bool has_set = false;	/* this transaction has used SET or set_config() */
+static int	nsettings = 0;		/* how many existed when they were last collected */
+static bool may_have_changed = false;	/* it may have changed settings in another way */
 static bool stale = true;		/* settings may have changed without a commit */
 static bool aborted = false;	/* since the session was last idle */
 static bool began_command = false;	/* likewise; one that fails can define a setting too */
@@ -104,6 +108,11 @@ qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text)
 {
 	if ((qdb_command_traits[tag] & QDB_NO_STATE) != 0)
 		return;
+	if (tag == CMDTAG_SET)
+	{
+		has_set = true;
+		return;
+	}
 	if (tag == CMDTAG_PREPARE)
 	{
 		text += Max(pstmt->stmt_location, 0);
@@ -114,7 +123,10 @@ qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text)
 	else if (tag == CMDTAG_DEALLOCATE_ALL || tag == CMDTAG_DISCARD_ALL)
 		send_statement("", "", 0);
 	if (tag == CMDTAG_DISCARD_ALL || tag == CMDTAG_DISCARD_SEQUENCES)
-		qdb_forget_lost_values();
+	{
+		qdb_forget_sequence_names();
+		qdb_discard_values();
+	}
 	if (tag == CMDTAG_DISCARD_ALL)
 		qdb_forget_unlogged_use();
 	qdb_pin_utility(tag, pstmt);
@@ -134,7 +146,9 @@ void
 qdb_track_function(Oid function)
 {
 	qdb_pin_function(function);
-	may_have_changed = may_have_changed || function == F_SET_CONFIG ||
+	qdb_provide_values(function);
+	has_set |= function == F_SET_CONFIG;
+	may_have_changed = may_have_changed ||
 		(function >= FirstNormalObjectId && qdb_classify_function(function).language == QDB_LANGUAGE_C &&
 		 !qdb_ask_distributed(is_harmless_function, function));
 }
@@ -163,7 +177,7 @@ qdb_track_set_clause(Oid function)
 bool
 qdb_may_have_changed_settings(void)
 {
-	return may_have_changed;
+	return may_have_changed || has_set;
 }
 
 static void
@@ -179,6 +193,7 @@ collect_settings(void)
 	}
 	resetStringInfo(&pending);
 	qdb_pack_settings(&pending);
+	nsettings = qdb_count_settings();
 	long_settings = pending.len > SETTINGS_BYTES;
 	update_size_pin();
 	differs = !long_settings && (pending.len != settings.len || memcmp(pending.data, settings.data, pending.len) != 0);
@@ -195,6 +210,7 @@ keep_settings(void)
 	pending = spare;
 	unsent = true;
 	differs = false;
+	qdb_settings_version++;
 }
 
 static void
@@ -204,15 +220,27 @@ check_libraries(void)
 		may_have_changed = stale = true;
 }
 
-void
+static bool
+outlasts_transaction(const struct config_generic *setting)
+{
+	bool		is_mode = (setting->flags & GUC_NO_RESET_ALL) != 0 && qdb_begins_with(setting->name, "transaction");
+
+	return !is_mode && (setting->stack->state == GUC_SET || setting->stack->state == GUC_SET_LOCAL);
+}
+
+/* Many applications use SET LOCAL in every transaction, and collecting the settings takes longer than a query. */
+bool
 qdb_track_before_commit(void)
 {
 	check_libraries();
+	may_have_changed = may_have_changed ||
+		(has_set && (nsettings != qdb_count_settings() || qdb_any_changed_setting(outlasts_transaction)));
 	may_have_changed = may_have_changed || (qdb_may_have_used_sequence() && qdb_has_new_sequences());
 	qdb_pin_before_commit();
 	may_have_changed |= qdb_unlogged_use_is_unreported();
 	if (may_have_changed)
 		collect_settings();
+	return differs;
 }
 
 /* Must not raise an error.  A custom setting stays defined even if the transaction that created it aborts. */
@@ -222,7 +250,7 @@ qdb_track_after_transaction(bool committed)
 	if (committed)
 		keep_settings();
 	else
-		stale |= may_have_changed || began_command;
+		stale |= may_have_changed || has_set || began_command;
 	aborted |= !committed;
 	differs = false;
 }
@@ -291,8 +319,8 @@ qdb_report_session_state(bool idle)
 		report_unlogged_use(idle);
 	if (idle)
 	{
-		stale = stale || (aborted && qdb_has_new_sequences());
-		may_have_changed = aborted = began_command = false;
+		stale = stale || nsettings != qdb_count_settings() || (aborted && qdb_has_new_sequences());
+		may_have_changed = has_set = aborted = began_command = false;
 		if (stale || packed_reload != PgReloadTime)
 		{
 			collect_settings();
@@ -313,4 +341,43 @@ qdb_report_session_state(bool idle)
 		sent_commit = commit_end;
 		qdb_put_note(NULL, &note);
 	}
+}
+
+/* ---- a shared backend ---- */
+
+QdbBytes
+qdb_reported_settings(void)
+{
+	return (QdbBytes) {(const uint8 *) settings.data, settings.len};
+}
+
+/* The exchange can end with a commit, which compares the settings with the new ones. */
+QdbPlanEffect
+qdb_adopt_settings(QdbBytes packed)
+{
+	StringInfoData old = settings;
+	QdbPlanEffect effect;
+
+	if (packed.length == old.len && memcmp(packed.data, old.data, old.len) == 0)
+		return QDB_AFFECTS_NO_PLAN;
+	settings = pending;
+	pending = old;
+	resetStringInfo(&settings);
+	appendBinaryStringInfo(&settings, (const char *) packed.data, packed.length);
+	effect = qdb_exchange_settings((QdbBytes) {(const uint8 *) old.data, old.len}, packed);
+	nsettings = qdb_count_settings();
+	return effect;
+}
+
+/* quantadb_last_commit_lsn() returns this. */
+void
+qdb_adopt_commit(XLogRecPtr end)
+{
+	XactLastCommitEnd = sent_commit = end;
+}
+
+void
+qdb_report_settings_again(void)
+{
+	unsent = true;
 }

@@ -26,7 +26,7 @@
 #include "mb/pg_wchar.h"
 #include "parser/analyze.h"
 #include "server/executor.h"
-#include "server/prepared.h"
+#include "server/session/prepared.h"
 
 #define SHAPE_VERSION	1
 

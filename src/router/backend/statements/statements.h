@@ -31,6 +31,22 @@ typedef struct QdbShaped
 extern void qdb_send_shape(const CachedPlanSource *source, int location, int length);
 extern void qdb_read_shape(QdbBytes packed, QdbBytes body, bool from_sql, QdbShaped *statement);
 
+/* Where a shape has the time of preparation.  The rest is the same for equal statements. */
+#define QDB_SHAPE_TIME_OFFSET	6
+
+/* ---- lending.c: for a shared backend.  The arguments are those of qdb_read_shape(). ---- */
+typedef struct QdbKept QdbKept;
+
+/* Returns NULL unless such a statement can be lent.  Otherwise *name is what the session calls it. */
+extern QdbKept *qdb_find_kept(QdbBytes shape, QdbBytes body, bool from_sql, const char **name);
+extern void qdb_lend(QdbKept *kept, QdbBytes shape, const char *name);
+
+/* Called for a statement that has just been stored. */
+extern void qdb_keep(QdbBytes shape, QdbBytes body, bool from_sql, const QdbShaped *statement);
+
+/* Leaves PostgreSQL without named statements. */
+extern void qdb_take_statements_back(void);
+
 /* ---- supply.c ---- */
 extern bool qdb_router_confirms;
 
@@ -39,9 +55,10 @@ extern void qdb_await_router(void);
 
 extern void qdb_receive_supply(uint32 nshapeless);
 
-/* For a session with the route auto, which gets items from its login on.  Errors in take_turn are FATAL. */
+/* For the route auto and for shared backends, which get items from the login on.  Errors in take_turn are FATAL. */
 extern void qdb_expect_turns(void (*take_turn) (QdbBytes note));
 extern void qdb_renew_supply(bool drops, bool lacks);
+extern void qdb_switch_supply(const QdbSwitch *change);
 
 extern void qdb_report_client_check(void);
 extern bool qdb_belongs_to_supply(char type, QdbBytes body);

@@ -22,8 +22,8 @@
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "server/prepared.h"
-#include "server/session.h"
+#include "server/session/prepared.h"
+#include "server/session/state.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
@@ -32,7 +32,7 @@
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 /* A long pipeline would be returned once for each name.  So after this cost in bytes we ask for all statements. */
 #define ASKING_BUDGET	(64 * 1024)
@@ -44,6 +44,15 @@ typedef struct SupplyItem
 	QdbBytes	shape;
 	QdbBytes	body;
 } SupplyItem;
+
+/* The table of accepted names is emptied at a switch if it has more than this. */
+#define MAX_OLD_NAMES	1000
+
+typedef struct AcceptedName
+{
+	char		name[NAMEDATALEN];
+	uint64		lease;
+} AcceptedName;
 
 /* What begin_work() has changed. */
 typedef struct Work
@@ -61,7 +70,7 @@ static bool incomplete = false; /* the router may have statements that we lack *
 static bool quiet = false;		/* a statement is being parsed again */
 static bool checks_client = false;	/* as last reported */
 static size_t asking_cost = 0;
-static HTAB *accepted = NULL;	/* names */
+static HTAB *accepted = NULL;
 static void (*on_turn) (QdbBytes note) = NULL;
 
 /* An error or a cancel request would leave the link in the middle of an exchange. */
@@ -119,20 +128,26 @@ decode_item(StringInfo message)
 static bool
 is_accepted(const char *name)
 {
-	return accepted != NULL && hash_search(accepted, name, HASH_FIND, NULL) != NULL;
+	const AcceptedName *entry = accepted != NULL ? hash_search(accepted, name, HASH_FIND, NULL) : NULL;
+
+	return entry != NULL && entry->lease == qdb_lease;
 }
 
 /* Returns false if the name had been accepted before. */
 static bool
 accept_name(const char *name)
 {
-	HASHCTL		control = {.keysize = NAMEDATALEN,.entrysize = NAMEDATALEN};
+	HASHCTL		control = {.keysize = NAMEDATALEN,.entrysize = sizeof(AcceptedName)};
+	AcceptedName *entry;
 	bool		found;
 
 	if (accepted == NULL)
 		accepted = hash_create("quantadb supplied statements", 32, &control, HASH_ELEM | HASH_STRINGS);
-	(void) hash_search(accepted, name, HASH_ENTER, &found);
-	return !found;
+	entry = hash_search(accepted, name, HASH_ENTER, &found);
+	if (found && entry->lease == qdb_lease)
+		return false;
+	entry->lease = qdb_lease;
+	return true;
 }
 
 /* With the route auto, a statement comes again after the other backend has used it.  ASCII needs no conversion. */
@@ -145,24 +160,47 @@ is_repeated(const SupplyItem *item)
 	return name != NULL && pg_is_ascii(name) && is_accepted(name);
 }
 
-/* Returns true if the statement is an EXECUTE, which is not analyzed again.  A login trigger may have used the name. */
+/* A login trigger may have used the name. */
 static bool
-accept_statement(const SupplyItem *item)
+accept_free_name(const char *name)
 {
-	bool		from_sql = item->kind == QDB_SUPPLY_PREPARE;
+	return accept_name(name) && FetchPreparedStatement(name, false) == NULL;
+}
+
+/* Returns true if the statement is an EXECUTE, which is not analyzed again. */
+static bool
+create_statement(const SupplyItem *item, bool from_sql)
+{
 	Work		work = begin_work();
 	QdbShaped	statement;
 	bool		executes = false;
 
 	qdb_read_shape(item->shape, item->body, from_sql, &statement);
-	if (accept_name(statement.name) && FetchPreparedStatement(statement.name, false) == NULL)
+	if (accept_free_name(statement.name))
 	{
 		StorePreparedStatement(statement.name, statement.source, from_sql);
 		FetchPreparedStatement(statement.name, true)->prepare_time = statement.prepare_time;
 		executes = statement.source->commandTag == CMDTAG_EXECUTE;
+		if (qdb_router_shares)
+			qdb_keep(item->shape, item->body, from_sql, &statement);
 	}
 	end_work(work);
 	return executes;
+}
+
+/* Returns the same. */
+static bool
+accept_statement(const SupplyItem *item)
+{
+	bool		from_sql = item->kind == QDB_SUPPLY_PREPARE;
+	const char *name;
+	QdbKept    *kept = qdb_find_kept(item->shape, item->body, from_sql, &name);
+
+	if (kept == NULL)
+		return create_statement(item, from_sql);
+	if (accept_free_name(name))
+		qdb_lend(kept, item->shape, name);
+	return false;
 }
 
 static void
@@ -300,6 +338,21 @@ qdb_renew_supply(bool drops, bool lacks)
 		(void) accept_name(lfirst(cell));
 	}
 	incomplete = lacks;
+}
+
+/* Called when a new lease has begun. */
+void
+qdb_switch_supply(const QdbSwitch *change)
+{
+	qdb_take_statements_back();
+	if (accepted != NULL && hash_get_num_entries(accepted) > MAX_OLD_NAMES)
+	{
+		hash_destroy(accepted);
+		accepted = NULL;
+	}
+	incomplete = change->lacks_statements;
+	checks_client = change->checks_client;
+	asking_cost = 0;
 }
 
 /* ---- messages ---- */

@@ -14,7 +14,7 @@
  */
 #include "router/proxy/feed/feed.h"
 
-#include "base/router_feed.h"
+#include "base/router/feed.h"
 #include "net/tls.h"
 
 #define RETRY_US		INT64CONST(500000)

@@ -26,7 +26,7 @@
 
 #include "base/hosts.h"
 #include "base/monitor/kept_report.h"
-#include "base/router_feed.h"
+#include "base/router/feed.h"
 #include "net/tls.h"
 #include "server/hooks.h"
 

@@ -7,7 +7,7 @@
  */
 #include "router/proxy/feed/feed.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 static_assert(QDB_ROUTER_NCOUNTS <= QDB_FEED_MAX_COUNTS);
 

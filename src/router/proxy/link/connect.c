@@ -49,10 +49,14 @@ qdb_close_link(QdbSession *session)
 		reset_login(session);
 	if (link->stage != QDB_LINK_NONE && slot >= 0)
 		session->search.avoided |= 1U << slot;
+	if (link->stage == QDB_LINK_UP)
+		qdb_buffer_clear(&session->share.note);
+	session->share.end = QDB_LEASE_LASTS;
 	qdb_socket_close(&link->socket);
 	link->stage = QDB_LINK_NONE;
 	link->probes = 0;
-	link->asked = link->rests = false;
+	link->asked = link->rests = link->shares = link->retires = link->awaits_lease = false;
+	link->lease = 0;
 	link->stand_in = (QdbStandInState) {0};
 	qdb_end_supply(link);
 	link->deadline_us = qdb_router_now_us + Min(RETRY_US * session->search.tries, MAX_RETRY_US);

@@ -10,8 +10,6 @@
  */
 #include "router/proxy/login/login.h"
 
-#include <netdb.h>
-
 #include "libpq/pqcomm.h"
 #include "postmaster/postmaster.h"
 
@@ -40,12 +38,15 @@ send_withheld(QdbSession *session)
 	session->login.asked = true;
 }
 
-/* Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused. */
+/*
+ * Called before WELCOME is consumed.  Returns false if the login has to wait, or has been refused.  A session that is
+ * about to give up its backend needs no room.
+ */
 static bool
 admit_login(QdbSession *session)
 {
 	if (session->queue.server != NULL || (session->role == NULL && !qdb_join_accounts(session)) ||
-		!qdb_enter_pool(session, session->link.member))
+		(!session->link.shares && !qdb_enter_pool(session, session->link.member)))
 		return false;
 	send_withheld(session);
 	return true;
@@ -97,7 +98,7 @@ qdb_open_link(QdbSession *session)
 	qdb_use_pick(session, replica);
 	link->member = state->members[slot].id;
 	link->epoch = session->read_only ? 0 : grant->epoch;
-	if (use_ready_link(session))
+	if (use_ready_link(session) || qdb_take_login_backend(session))
 		return;
 	if (qdb_address_link(link, slot))
 		qdb_start_connect(session);
@@ -187,12 +188,10 @@ send_hello(QdbSession *session)
 	QdbBuffer	chain = {0};
 	QdbBuffer	parameters = {0};
 
-	if (!pg_strong_random(&link->name, sizeof(link->name)) ||
-		getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), hello->host, sizeof(hello->host),
-					hello->port, sizeof(hello->port), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-		elog(ERROR, "could not generate a connection ID or format the client address");
-	hello->host[strcspn(hello->host, "%")] = '\0';	/* the zone is valid only
-													 * on this machine */
+	if (!pg_strong_random(&link->name, sizeof(link->name)))
+		elog(ERROR, "could not generate a connection ID");
+	strlcpy(hello->host, session->host, sizeof(hello->host));
+	strlcpy(hello->port, session->port, sizeof(hello->port));
 	link->name.id |= 1;
 	hello->member = qdb_router_state.self;
 	hello->incarnation = qdb_router_state.incarnation;
@@ -207,6 +206,8 @@ send_hello(QdbSession *session)
 	qdb_buffer_add(&parameters, QDB_FEATURE_CONFIRM, 1);
 	if (session->split != NULL)
 		qdb_buffer_add(&parameters, QDB_FEATURE_SPLIT QDB_FEATURE_STAND_IN, 2);
+	else if (qdb_pool_shares() && (session->stage == QDB_CLIENT_SERVED || session->has_own_key))
+		qdb_buffer_add(&parameters, QDB_FEATURE_SHARE, 1);
 	hello->parameters = qdb_buffer_bytes(&parameters);
 	hello->resumes = session->stage == QDB_CLIENT_SERVED;
 	hello->ends_tls = link->socket.ends_tls = link->socket.ssl != NULL && needs_no_tls(session);
@@ -217,7 +218,7 @@ send_hello(QdbSession *session)
 		hello->doubt = session->relay.doubt;
 	pack_chain(tls, &chain);
 	hello->client_chain = qdb_buffer_bytes(&chain);
-	hello->client_pid = hello->resumes ? qdb_read_u32(session->cancel_key) : 0;
+	hello->client_pid = hello->resumes || session->has_own_key ? qdb_read_u32(session->cancel_key) : 0;
 	hello->seen = qdb_is_away(session) ? qdb_position_for_replica(session) : session->state.seen;
 	hello->caller = session->caller;
 	qdb_buffer_add_note(&link->socket.out, &note);
@@ -257,7 +258,8 @@ handle_login_note(QdbSession *session, QdbBytes body)
 
 	if (!qdb_note_decode(body.data, body.length, &note) ||
 		(note.kind != QDB_NOTE_TICKET && note.kind != QDB_NOTE_DATABASE && note.kind != QDB_NOTE_SUPPLY &&
-		 note.kind != QDB_NOTE_POSITION && note.kind != QDB_NOTE_RECALL && note.kind != QDB_NOTE_WELCOME))
+		 note.kind != QDB_NOTE_POSITION && note.kind != QDB_NOTE_RECALL && note.kind != QDB_NOTE_SHARING &&
+		 note.kind != QDB_NOTE_WELCOME))
 		qdb_fail_link(session, "The router received an invalid message from the server.");
 	else if (note.kind == QDB_NOTE_TICKET)
 	{
@@ -267,6 +269,8 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	}
 	else if (note.kind == QDB_NOTE_SUPPLY)
 		link->supply.accepted = true;
+	else if (note.kind == QDB_NOTE_SHARING)
+		link->shares = link->supply.active = true;
 	else if (note.kind == QDB_NOTE_DATABASE)
 		link->database = note.database;
 	else if (note.kind == QDB_NOTE_RECALL)
@@ -295,14 +299,15 @@ handle_login_note(QdbSession *session, QdbBytes body)
 	}
 }
 
-/* The client keeps the cancel key of its first backend.  In protocol 3.2, the router extends that key. */
+/* Without a pool, the client keeps the cancel key of its first backend.  In protocol 3.2, the router extends it. */
 static void
 take_cancel_key(QdbSession *session, const uint8 *key)
 {
 	memcpy(session->link.cancel_key, key, sizeof(session->link.cancel_key));
 	if (session->stage != QDB_CLIENT_LOGIN)
 		return;
-	memcpy(session->cancel_key, key, sizeof(session->link.cancel_key));
+	if (!session->has_own_key)
+		memcpy(session->cancel_key, key, sizeof(session->link.cancel_key));
 	qdb_buffer_add_message(login_output(session), QDB_MSG_BACKEND_KEY_DATA, session->cancel_key,
 						   session->cancel_key_length);
 }
@@ -426,7 +431,7 @@ qdb_drive_link(QdbSession *session)
 	}
 	if (link->stage == QDB_LINK_EARLY && (session->read_only || (grant != NULL && grant->opened)))
 		send_hello(session);
-	if (link->stage == QDB_LINK_LOGIN)
+	if (link->stage == QDB_LINK_LOGIN && !link->awaits_lease)
 		relay_login(session);
 	if (link->stage == QDB_LINK_NONE || link->stage == QDB_LINK_UP)
 		return;

@@ -8,7 +8,7 @@
 #ifndef QDB_ROUTER_PROXY_LOGIN_LOGIN_H
 #define QDB_ROUTER_PROXY_LOGIN_LOGIN_H
 
-#include "router/proxy/request/request.h"
+#include "router/proxy/share/share.h"
 
 /* ---- handover.c ---- */
 #define QDB_MAX_PORT_SOCKETS	16

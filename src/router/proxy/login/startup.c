@@ -8,6 +8,8 @@
  */
 #include "router/proxy/login/login.h"
 
+#include <netdb.h>
+
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
@@ -62,19 +64,23 @@ qdb_cancel_by_key(QdbSession *canceler, QdbBytes key, bool may_forward)
 			!qdb_same_bytes(key.data, target->cancel_key, key.length))
 			continue;
 		may_forward = false;
+		if (target->share.wait == QDB_WAIT_IN_RUN)
+			qdb_stop_run(target->share.backend->run);
 		if (target->departure.purpose != QDB_PURPOSE_NONE && target->client.in.length > 0)
 		{
 			qdb_stop_parting(target);
 			qdb_steps->advance(target);
 		}
-		if (!(target->request.open || target->relay.half_closed || target->replicates) || target->relay.abandoned)
-			continue;
+		if (!(target->request.open || target->relay.half_closed || target->replicates) || target->relay.abandoned ||
+			target->stage != QDB_CLIENT_SERVED)
+			break;
 		target->request.cancelled = true;
+		target->link.retires = target->link.stage == QDB_LINK_UP;
 		if (target->link.stage == QDB_LINK_UP)
 			qdb_pass_cancel_to_server(canceler, &target->link);
 		else
 			qdb_cancel_held_request(target);
-		qdb_socket_watch(&target->client, true);
+		qdb_steps->advance(target);
 		break;
 	}
 	if (canceler->stage == QDB_CLIENT_CANCELING)
@@ -129,6 +135,30 @@ read_options(QdbSession *session, const char *options)
 	return ok;
 }
 
+/* The zone of an address is valid only on this machine. */
+static void
+format_address(QdbSession *session)
+{
+	char		host[NI_MAXHOST];
+
+	if (getnameinfo((struct sockaddr *) &session->address, qdb_address_size(&session->address), host, sizeof(host),
+					session->port, sizeof(session->port), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+		elog(ERROR, "could not format the client address");
+	host[strcspn(host, "%")] = '\0';
+	strlcpy(session->host, host, sizeof(session->host));
+}
+
+/* With the key or the process ID of a shared backend, a client could cancel the requests of others. */
+static void
+make_cancel_key(QdbSession *session, bool is_long)
+{
+	session->cancel_key_length = is_long ? sizeof(session->cancel_key) : sizeof(session->link.cancel_key);
+	session->has_own_key = qdb_pool_shares() && session->split == NULL;
+	if ((is_long || session->has_own_key) && !pg_strong_random(session->cancel_key, sizeof(session->cancel_key)))
+		elog(ERROR, "could not generate a cancel key");
+	session->cancel_key[0] = (session->cancel_key[0] & 0x3f) | 0x40;	/* positive, and above all real IDs */
+}
+
 /*
  * The router supports protocol versions 3.0 and 3.2, without extensions.  They differ only in the length
  * of the cancel key, which the router checks itself, so links always use 3.0.
@@ -139,9 +169,7 @@ negotiate_version(QdbSession *session, uint32 requested, const QdbBuffer *unknow
 	QdbBuffer  *out = &session->client.out;
 	uint32		version = PG_PROTOCOL(3, PG_PROTOCOL_MINOR(requested) >= 2 ? 2 : 0);
 
-	session->cancel_key_length = version == PG_PROTOCOL(3, 2) ? sizeof(session->cancel_key) : sizeof(session->link.cancel_key);
-	if (version == PG_PROTOCOL(3, 2) && !pg_strong_random(session->cancel_key, sizeof(session->cancel_key)))
-		elog(ERROR, "could not generate a cancel key");
+	make_cancel_key(session, version == PG_PROTOCOL(3, 2));
 	if (version == requested && nunknown == 0)
 		return;
 	qdb_buffer_add(out, "v", 1);
@@ -198,6 +226,7 @@ start_up(QdbSession *session, uint32 version, QdbBytes packet)
 						   "Connect directly to the PostgreSQL port, with target_session_attrs=primary.");
 	else if (qdb_admit_despite_drain(session) && qdb_check_max_connections(session))
 	{
+		format_address(session);
 		session->login.names_hash = qdb_hash_names(session);
 		if (session->login.route == QDB_ROUTE_AUTO && qdb_cluster_link == NULL)
 			qdb_begin_split(session);

@@ -3,18 +3,15 @@
  * backends.c
  *		Limit the number of backends on each server, by releasing those of idle sessions.
  *
- * A released backend exits, and the session's next request is an ordinary move.  So no backend ever serves two
- * sessions.  core/router/pool.c decides.  The router of a cluster link has no pool.
+ * This is for the sessions that hold their backends between transactions, unlike those in the directory share.  Such a
+ * backend exits, and the session's next request is an ordinary move.  core/router/pool.c decides.  The router of a
+ * cluster link has no pool.
  *
  *-------------------------------------------------------------------------
  */
 #include "router/proxy/pool/pool.h"
 
-#include <netdb.h>
-
-#include "utils/timestamp.h"
-
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 static QdbSession *
 first_of(const dlist_head *list)
@@ -25,8 +22,8 @@ first_of(const dlist_head *list)
 }
 
 /* A login has already waited for its turn to authenticate, so it competes with the time of its connection. */
-static QdbSession *
-first_in_queue(const QdbServer *server)
+QdbSession *
+qdb_first_in_queue(const QdbServer *server)
 {
 	QdbSession *request = first_of(&server->queue);
 	QdbSession *login = first_of(&server->held_logins);
@@ -39,14 +36,14 @@ QdbPool
 qdb_pool_of(const QdbServer *server)
 {
 	const QdbGrant *grant = qdb_current_grant(&qdb_router_state.state);
-	const QdbSession *first = first_in_queue(server);
+	const QdbSession *first = qdb_first_in_queue(server);
 	QdbPool		pool = {0};
 
 	if (qdb_cluster_link != NULL)
 		return pool;
 	pool.size = qdb_router_pool_size;
 	pool.release_after_us = qdb_router_release_after_ms * INT64CONST(1000);
-	pool.used = server->counts[QDB_CLASS_LINKED] - server->counts[QDB_CLASS_LOGIN];
+	pool.used = server->counts[QDB_CLASS_LINKED] - server->counts[QDB_CLASS_LOGIN] + server->nshared;
 	if (grant != NULL && grant->holder == server->member)
 		pool.used += qdb_class_counts[QDB_CLASS_DISPLACED];
 	pool.parting = server->counts[QDB_CLASS_PARTING];
@@ -94,7 +91,7 @@ serve_queue(QdbServer *server)
 {
 	QdbSession *session;
 
-	while ((session = first_in_queue(server)) != NULL)
+	while ((session = qdb_first_in_queue(server)) != NULL)
 	{
 		QdbPool		pool = qdb_pool_of(server);
 		bool		admits = qdb_pool_admits(&pool, true);
@@ -159,18 +156,19 @@ qdb_requeue_sessions(QdbServer *server)
 	requeue(&server->held_logins, server->counts[QDB_CLASS_LOGIN_HELD]);
 }
 
-static QdbReleased
-describe(const QdbSession *session, const QdbParting *parting)
+void
+qdb_list_as_released(QdbSession *session, const QdbParting *parting)
 {
 	QdbReleased entry = {.client_pid = qdb_read_u32(session->cancel_key),.superuser = parting->superuser};
 
-	qdb_read_names(session, entry.user, entry.database);
+	strlcpy(entry.user, session->role->name, sizeof(entry.user));
+	strlcpy(entry.database, session->database_account->name, sizeof(entry.database));
 	strlcpy(entry.application_name, parting->application_name, sizeof(entry.application_name));
-	if (getnameinfo((const struct sockaddr *) &session->address, qdb_address_size(&session->address),
-					entry.address, sizeof(entry.address), NULL, 0, NI_NUMERICHOST) != 0)
-		entry.address[0] = '\0';
-	entry.idle_since = GetCurrentTimestamp() - (qdb_now_us() - session->departure.idle_since_us);
-	return entry;
+	strlcpy(entry.address, session->host, sizeof(entry.address));
+	entry.idle_since = qdb_router_timestamp(session->departure.idle_since_us);
+	session->departure.released = qdb_publish_released(&entry);
+	session->state.former = 0;
+	session->search.avoided = 0;
 }
 
 /* The backend has no request, so the next one need not wait for it to exit. */
@@ -178,20 +176,16 @@ static void
 release_backend(QdbSession *session, const QdbParting *parting)
 {
 	QdbPool		pool = qdb_pool_of(qdb_server_of(session->link.member));
-	QdbReleased entry;
 
 	if (session->client.in.length > 0 && !qdb_pool_is_starved(&pool))
 	{
 		qdb_stop_parting(session);
 		return;
 	}
-	entry = describe(session, parting);
 	session->departure.purpose = QDB_PURPOSE_NONE;
-	session->departure.released = qdb_publish_released(&entry);
 	qdb_quit_backend(&session->link.socket);
 	qdb_close_link(session);
-	session->state.former = 0;
-	session->search.avoided = 0;
+	qdb_list_as_released(session, parting);
 }
 
 void
@@ -220,7 +214,7 @@ release_idle_sessions(QdbServer *server)
 bool
 qdb_drive_pools(void)
 {
-	uint32		used = qdb_class_counts[QDB_CLASS_LINKED] + qdb_class_counts[QDB_CLASS_DISPLACED];
+	uint32		used = qdb_class_counts[QDB_CLASS_LINKED] + qdb_class_counts[QDB_CLASS_DISPLACED] + qdb_nshared_links;
 
 	if ((qdb_router_pool_size == 0 || used <= qdb_router_pool_size) && qdb_router_release_after_ms == 0 &&
 		qdb_count_queued_sessions() == 0)

@@ -130,6 +130,7 @@ release_backends(void)
 	bool		done = true;
 	dlist_iter	iter;
 
+	qdb_steps->close_shared_backends();
 	dlist_foreach(iter, &qdb_sessions)
 	{
 		QdbSession *session = dlist_container(QdbSession, node, iter.cur);

@@ -11,7 +11,7 @@
  */
 #include "router/proxy/pool/pool.h"
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 #define PARTING_US		INT64CONST(10000000)
 #define CLIENT_WAIT_US	INT64CONST(1000000)
@@ -36,12 +36,27 @@ qdb_begin_parting(QdbSession *session, QdbPurpose purpose, QdbAgreed agreed)
 	qdb_steps->advance(session);
 }
 
+/* A shared backend sends the note unasked. */
+static void
+keep_for_leases(QdbShare *share, QdbBytes body)
+{
+	QdbNote		note;
+
+	qdb_buffer_clear(&share->note);
+	qdb_buffer_add(&share->note, body.data, body.length);
+	(void) qdb_note_decode(share->note.data, share->note.length, &note);
+	share->parting = note.parting;
+	share->has_new_note = true;
+}
+
 /* Our question has stopped the backend's timer, so from now on the router enforces idle_session_timeout. */
 void
 qdb_take_parting_note(QdbSession *session, const QdbParting *parting, QdbBytes body)
 {
 	QdbDeparture *departure = &session->departure;
 
+	if (!session->link.asked)
+		keep_for_leases(&session->share, body);
 	if (!session->link.asked || session->request.open)
 		return;
 	if (parting->idle_timeout_ms > 0)
@@ -100,11 +115,12 @@ qdb_stop_parting(QdbSession *session)
 void
 qdb_send_parting(QdbSession *session)
 {
-	QdbBuffer  *note = &session->departure.note;
+	QdbBuffer  *note = session->departure.note.length > 0 ? &session->departure.note : &session->share.note;
 
 	if (note->length > 0)
 		qdb_buffer_add_message(&session->link.socket.out, QDB_NOTE, note->data, note->length);
-	qdb_buffer_clear(note);
+	qdb_buffer_clear(&session->departure.note);
+	qdb_buffer_clear(&session->share.note);
 }
 
 static void

@@ -10,11 +10,13 @@
 
 #include "router/proxy/link/link.h"
 
+#define qdb_pool_shares()	(qdb_cluster_link == NULL && qdb_router_pool_size > 0)
 #define qdb_router_has_pool() \
 	(qdb_cluster_link == NULL && (qdb_router_pool_size > 0 || qdb_router_release_after_ms > 0))
 
 /* ---- backends.c ---- */
 extern QdbPool qdb_pool_of(const QdbServer *server);
+extern QdbSession *qdb_first_in_queue(const QdbServer *server); /* NULL if none waits for room */
 
 /* Does the queue of a pool, or that of the logins, decide when the session connects? */
 extern bool qdb_pool_paces(const QdbSession *session);
@@ -27,6 +29,7 @@ extern void qdb_restart_queue_timeouts(void);
 /* Returns true while sessions are queued. */
 extern bool qdb_drive_pools(void);
 extern void qdb_begin_release(QdbSession *session);
+extern void qdb_list_as_released(QdbSession *session, const QdbParting *parting);
 
 /* Returns false if an administrator has terminated the session, which has then ended. */
 extern bool qdb_end_release(QdbSession *session);
@@ -66,6 +69,8 @@ extern int	qdb_pick_replica(const QdbSession *session);
 extern void qdb_use_pick(QdbSession *session, int slot);
 /* Should a session with the route auto give up its backend on this replica?  Rarely true, and then only once. */
 extern bool qdb_has_better_replica(int slot);
+/* The same for a session with the route replica that shares the backends of this member. */
+extern bool qdb_should_leave_server(uint64 member);
 extern void qdb_rebalance_sessions(void);
 extern void qdb_drive_rebalance(QdbSession *session);
 

@@ -35,7 +35,7 @@ describe_members(QdbReadTarget *targets)
 		target->shunned = qdb_router_now_us < server->shunned_until_us;
 		target->settled = target->replica && qdb_router_now_us - server->replica_since_us >= QDB_SETTLE_US;
 		target->full = !qdb_pool_admits(&pool, false);
-		target->readers = server->counts[QDB_CLASS_READER] + server->nsplit;
+		target->readers = server->counts[QDB_CLASS_READER] + server->nsplit + server->nsharers;
 	}
 }
 
@@ -135,6 +135,31 @@ plan_move(QdbServer **sources, uint64 *target)
 			sources[n++] = qdb_server_of(state->members[i].id);
 	}
 	return n;
+}
+
+/* A busy session is asked most often, so it is the most likely to move. */
+bool
+qdb_should_leave_server(uint64 member)
+{
+	static int64 next_plan_us = 0;
+	static QdbServer *sources[QDB_MAX_MEMBERS];
+	static int	nsources = 0;
+	uint64		target;
+
+	if (qdb_router_now_us >= next_plan_us)
+	{
+		next_plan_us = qdb_router_now_us + INTERVAL_US;
+		nsources = plan_move(sources, &target);
+	}
+	for (int i = 0; i < nsources; i++)
+	{
+		if (sources[i]->member == member)
+		{
+			nsources = 0;
+			return true;
+		}
+	}
+	return false;
 }
 
 static void

@@ -17,6 +17,8 @@ mark_in_doubt(QdbSession *session)
 	{
 		link->name, link->requests_done, Max(link->position, qdb_known_position(link->epoch))
 	};
+	if (link->lease != 0)
+		session->relay.doubt.link.id = link->lease;
 	if (session->split != NULL)
 		qdb_give_turn(session);
 	session->relay.doubt_epoch = link->epoch;
@@ -145,6 +147,10 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	bool		up = session->link.stage == QDB_LINK_UP;
 	bool		fits = !request->too_long && session->relay.text.length + message->size <= QDB_WHOLE_BYTES;
 
+	/* The session could not get another backend after such a message. */
+	bool		needs_backend = !fits ||
+		(message->type == QDB_MSG_PARSE && !qdb_statements_have_room(&session->statements));
+
 	/*
 	 * Outside a request, drop what PostgreSQL would ignore too: the rest of a
 	 * failed COPY, or a Flush with nothing to flush.
@@ -166,8 +172,8 @@ handle_client_message(QdbSession *session, const QdbMessage *message)
 	if (up && !request->open)
 		mark_in_doubt(session);
 	request->open = true;
-	if ((!up && (!fits || session->relay.doubt.link.id != 0)) || (!message->whole && in->length == QDB_HEADER_BYTES) ||
-		qdb_supply_needs_more(session, message))
+	if (((!up || session->link.awaits_lease) && needs_backend) || (!up && session->relay.doubt.link.id != 0) ||
+		(!message->whole && in->length == QDB_HEADER_BYTES) || qdb_supply_needs_more(session, message))
 		return false;
 
 	qdb_request_add_message(request, message->type);
@@ -257,7 +263,8 @@ handle_note(QdbSession *session, QdbBytes body)
 			qdb_buffer_clear(&session->state.settings);
 			qdb_buffer_add(&session->state.settings, note.settings.data, note.settings.length);
 			qdb_buffer_trim(&session->state.settings);
-			qdb_buffer_trim(&session->parameters);
+			if (session->share.application_name.data == NULL)
+				qdb_buffer_trim(&session->parameters);
 			if (session->split != NULL)
 				session->split->has_new_settings = true;
 			break;
@@ -320,6 +327,12 @@ handle_note(QdbSession *session, QdbBytes body)
 		case QDB_NOTE_RECALL:
 			qdb_take_recall_note(session, &note.recall);
 			break;
+		case QDB_NOTE_LEASE:
+			break;
+		case QDB_NOTE_VACANCY:
+			session->share.vacancy = note.vacancy;
+			session->share.end = QDB_LEASE_ENDING;
+			break;
 		case QDB_NOTE_LEAVE:
 			qdb_steps->lose_link(session, note.leave.has_receipt ? QDB_LOSS_ORDERLY :
 								 note.leave.began ? QDB_LOSS_CLEAN : QDB_LOSS_EARLY);
@@ -381,6 +394,8 @@ qdb_handle_server_message(QdbSession *session, const QdbMessage *message)
 			session->stage = QDB_CLIENT_SERVED;
 			session->search.avoided = 0;
 			session->relay.lost_block = false;
+			if (session->share.end == QDB_LEASE_ENDING)
+				session->share.end = session->relay.half_closed ? QDB_LEASE_LASTS : QDB_LEASE_ENDED;
 			qdb_close_client_request(session);
 			return true;
 		case QDB_MSG_NOTICE:
@@ -467,13 +482,13 @@ qdb_relay_answers(QdbSession *session)
 	QdbSocket  *server = &session->link.socket;
 	QdbMessage	message;
 
-	if (session->departure.parked != NULL || qdb_is_away(session))
+	if (session->departure.parked != NULL || qdb_is_away(session) || session->link.awaits_lease)
 		return;
 	while (session->link.stage == QDB_LINK_UP && server->in.length > 0)
 	{
 		if (server->rest > 0)
 			pass_rest(server, &session->client.out);
-		else if (!qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
+		else if (session->share.end == QDB_LEASE_ENDED || !qdb_peek_message(qdb_buffer_bytes(&server->in), &message))
 			break;
 		else if (is_premature_error(session, &message))
 		{
@@ -486,7 +501,7 @@ qdb_relay_answers(QdbSession *session)
 		else
 			qdb_buffer_drop(&server->in, message.size);
 	}
-	if (session->link.stage == QDB_LINK_UP && server->read_closed)
+	if (session->link.stage == QDB_LINK_UP && server->read_closed && session->share.end != QDB_LEASE_ENDED)
 		qdb_steps->lose_link(session, QDB_LOSS_EOF);
 }
 
@@ -509,19 +524,28 @@ qdb_relay_replication(QdbSession *session)
 		qdb_end_session(session);
 }
 
-/* Sends the client the part of a receipt's response that it has not received yet. */
+/* Relays a response that does not come from the session's socket. */
 void
-qdb_replay_answer(QdbSession *session, QdbBytes answer)
+qdb_relay_answer(QdbSession *session, QdbBytes answer)
 {
+	QdbLinkStage stage = session->link.stage;
 	QdbMessage	message;
 
-	qdb_request_rewind(&session->request);
-	qdb_rewind_statements(&session->statements);
-	while (session->link.stage == QDB_LINK_UP && qdb_peek_message(answer, &message) && message.whole)
+	while (session->stage == QDB_CLIENT_SERVED && session->link.stage == stage && qdb_peek_message(answer, &message) &&
+		   message.whole)
 	{
 		if (qdb_handle_server_message(session, &message))
 			qdb_buffer_add(&session->client.out, answer.data, message.size);
 		answer.data += message.size;
 		answer.length -= message.size;
 	}
+}
+
+/* Sends the client the part of a receipt's response that it has not received yet. */
+void
+qdb_replay_answer(QdbSession *session, QdbBytes answer)
+{
+	qdb_request_rewind(&session->request);
+	qdb_rewind_statements(&session->statements);
+	qdb_relay_answer(session, answer);
 }

@@ -15,6 +15,7 @@
 extern void qdb_relay_requests(QdbSession *session);
 extern void qdb_relay_answers(QdbSession *session);
 extern void qdb_relay_replication(QdbSession *session);
+extern void qdb_relay_answer(QdbSession *session, QdbBytes answer);
 extern void qdb_replay_answer(QdbSession *session, QdbBytes answer);
 
 /* Returns true if the message is to be forwarded to the client.  This may close the link, which frees the message. */

@@ -119,7 +119,7 @@ qdb_count_spare_files(void)
 
 	(void) getrlimit(RLIMIT_NOFILE, &files);
 	return (int64) Min(files.rlim_cur, PG_INT32_MAX) - RESERVED_FILES - nsessions - qdb_nsplit_links -
-		qdb_class_counts[QDB_CLASS_LINKED] - qdb_class_counts[QDB_CLASS_DISPLACED];
+		qdb_nshared_links - qdb_class_counts[QDB_CLASS_LINKED] - qdb_class_counts[QDB_CLASS_DISPLACED];
 }
 
 bool

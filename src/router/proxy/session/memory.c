@@ -74,7 +74,8 @@ measure(const QdbSession *session)
 		session->statements.bytes + session->statements.displaced_bytes + measure_split(session->split) +
 		session->parameters.size + session->state.settings.size + session->relay.text.size +
 		session->relay.held_error.size + session->transcript.requests.size + session->transcript.note.size +
-		session->carry.note.size + session->departure.note.size + session->login.withheld.size;
+		session->carry.note.size + session->departure.note.size + session->login.withheld.size +
+		session->share.note.size;
 }
 
 static void

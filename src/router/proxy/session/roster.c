@@ -30,6 +30,7 @@ dlist_head	qdb_pending_sessions = DLIST_STATIC_INIT(qdb_pending_sessions);
 uint32		qdb_class_counts[QDB_NCLASSES];
 List	   *qdb_servers = NIL;
 uint32		qdb_nsplit_links = 0;
+uint32		qdb_nshared_links = 0;
 
 static pairingheap alarms = {.ph_compare = compare_alarms};
 static dlist_head keys[KEY_BUCKETS];
@@ -422,7 +423,7 @@ qdb_count_sessions(QdbFeedReport *report)
 		const QdbServer *server = qdb_server_of(state->members[i].id);
 
 		report->servers[i].member = server->member;
-		report->servers[i].sessions = server->counts[QDB_CLASS_LINKED] + server->nsplit;
+		report->servers[i].sessions = server->counts[QDB_CLASS_LINKED] + server->nsplit + server->nshared;
 		report->nservers++;
 	}
 }

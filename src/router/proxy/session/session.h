@@ -16,7 +16,7 @@
 #include "lib/pairingheap.h"
 #include "nodes/pg_list.h"
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 #include "core/router/admission.h"
 #include "core/router/balance.h"
 #include "core/router/budget.h"
@@ -112,6 +112,10 @@ typedef struct QdbLink
 	uint8		cancel_key[8];	/* the backend's PID and secret key */
 	QdbSupply	supply;
 	QdbStandInState stand_in;
+	bool		shares;			/* the note SHARING has come */
+	bool		retires;		/* a cancel request may yet reach its backend */
+	bool		awaits_lease;	/* the note LEASE has not come */
+	uint64		lease;			/* the last one, or 0 */
 } QdbLink;
 
 typedef struct QdbStatementSet
@@ -220,6 +224,8 @@ typedef struct QdbServer
 	uint32		nlined;
 	uint32		nsplit;			/* second links of sessions with the route auto */
 	uint32		round_trip_us;
+	uint32		nshared;		/* its shared backends that no session holds */
+	uint32		nsharers;		/* read-only sessions that use those, and hold none */
 	QdbReserve *reserve;		/* its ready links; may be NULL */
 	int64		first_eof_us;	/* see blame.c */
 	int64		last_eof_us;
@@ -274,7 +280,7 @@ typedef struct QdbDeparture
 	int64		stays_until_us; /* it is not asked again before */
 	int64		settled_until_us;	/* it is not rebalanced before */
 	int64		expires_us;		/* by idle_session_timeout, or 0 */
-	int64		released;		/* ID in base/router_pool.h, or 0 */
+	int64		released;		/* ID in base/router/pool.h, or 0 */
 	uint64		target;			/* the member to which it is rebalanced */
 	QdbLink    *parked;			/* its link, while it tries another one */
 } QdbDeparture;
@@ -392,6 +398,46 @@ typedef struct QdbSplit
 	uint8		writing_blocks; /* in a row */
 } QdbSplit;
 
+typedef struct QdbGroup QdbGroup;
+typedef struct QdbBackend QdbBackend;
+
+/* How far the end of a response has given up the link. */
+typedef enum QdbLeaseEnd
+{
+	QDB_LEASE_LASTS,
+	QDB_LEASE_ENDING,			/* VACANCY has come */
+	QDB_LEASE_ENDED				/* and so has ReadyForQuery */
+} QdbLeaseEnd;
+
+/* Where the request of a session that shares backends is. */
+typedef enum QdbWait
+{
+	QDB_WAIT_NONE,
+	QDB_WAIT_FRESH,				/* in a list of its group */
+	QDB_WAIT_OVERDUE,			/* in the other list, and it also seeks a new backend */
+	QDB_WAIT_IN_RUN
+} QdbWait;
+
+/* Between its leases, a session that shares backends is a released one that has a group. */
+typedef struct QdbShare
+{
+	QdbGroup   *group;			/* NULL if its next request needs a new backend */
+	bool		is_holder;		/* the group counts its link */
+	QdbWait		wait;
+	uint64		arrival;		/* orders the requests that wait */
+	dlist_node	node;
+	QdbBackend *backend;		/* of that run */
+	QdbLeaseEnd end;
+	QdbVacancy	vacancy;		/* the last one */
+	uint64		epoch;			/* of that lease */
+	bool		checks_client;	/* as at its end */
+	uint8		slowness;		/* see qdb_update_slowness() */
+	QdbBuffer	note;			/* PARTING, as a shared backend sent it; empty if it may be outdated */
+	QdbParting	parting;		/* the same, decoded */
+	bool		has_new_note;
+	QdbBytes	application_name;	/* in "parameters" */
+} QdbShare;
+
 /* The members are grouped by the subject that owns them.  A new buffer must be added to memory.c. */
 typedef struct QdbSession
 {
@@ -407,12 +453,15 @@ typedef struct QdbSession
 
 	/* login */
 	struct sockaddr_storage address;
+	char		host[48];		/* that address and its port, numeric */
+	char		port[8];
 	QdbBuffer	parameters;
 	bool		read_only;		/* quantadb.route=replica, or it is away */
 	bool		replicates;		/* a replication connection */
 	QdbCaller	caller;			/* set by the router of a cluster link */
 	uint8		cancel_key[36]; /* as the client knows it */
 	uint8		cancel_key_length;
+	bool		has_own_key;	/* it is not that of a backend */
 	QdbForwardedCancel *forwarded;	/* see cancel.c; usually NULL */
 	QdbLogin	login;
 	QdbLeave	leave;
@@ -434,6 +483,9 @@ typedef struct QdbSession
 	QdbRelay	relay;
 	QdbSessionState state;
 	QdbCarry	carry;
+
+	/* share */
+	QdbShare	share;
 
 	/* statements, replay */
 	QdbStatements statements;
@@ -462,6 +514,7 @@ typedef struct QdbRouterSteps
 	void		(*lose_link) (QdbSession *session, QdbLoss loss);
 	void		(*give_up_queue) (QdbSession *session);
 	void		(*close_replica) (QdbSession *session);
+	void		(*close_shared_backends) (void);
 	void		(*withdraw) (QdbSession *session);	/* from its server, queues and accounts, when it ends */
 	void		(*cancel_by_key) (QdbSession *canceler, QdbBytes key, bool may_forward);
 	void		(*obey_hold) (const QdbFeedHold *order);
@@ -478,6 +531,7 @@ extern volatile sig_atomic_t qdb_router_stops;
 
 extern void qdb_tick_soon(void);
 extern void qdb_count_routed(QdbRouterCount count);
+extern TimestampTz qdb_router_timestamp(int64 us);
 extern int	qdb_member_slot(uint64 id);
 
 /* ---- sessions.c ---- */
@@ -499,6 +553,7 @@ extern dlist_head qdb_pending_sessions;
 extern uint32 qdb_class_counts[QDB_NCLASSES];
 extern List *qdb_servers;
 extern uint32 qdb_nsplit_links;
+extern uint32 qdb_nshared_links;	/* that no session holds */
 
 /* Must be called after a session has changed. */
 extern void qdb_file_session(QdbSession *session);

@@ -21,11 +21,73 @@
 #include "net/connect.h"
 
 #define CHUNK_BYTES		(64 * 1024)
+#define MAX_SPARE_BITS	13
 #define MAX_TLS_STEPS	128			/* in one read; a key update takes a few */
 
 int			qdb_router_epoll = -1;
 
 static int	tls_steps;
+
+/* The sockets that epoll watches, by descriptor.  So a socket can move without a system call. */
+static QdbSocket **watched = NULL;
+static int	nwatched = 0;
+
+static void
+set_watched(int fd, QdbSocket *socket)
+{
+	if (fd >= nwatched)
+	{
+		int			n = pg_nextpower2_32(fd + 1);
+		QdbSocket **larger = palloc0(n * sizeof(QdbSocket *));
+
+		if (watched != NULL)
+		{
+			memcpy(larger, watched, nwatched * sizeof(QdbSocket *));
+			pfree(watched);
+		}
+		watched = larger;
+		nwatched = n;
+	}
+	watched[fd] = socket;
+}
+
+QdbSocket *
+qdb_watched_socket(int fd)
+{
+	return watched[fd];
+}
+
+/* Each request fills and empties several small buffers, so one of each size is kept for the next. */
+static uint8 **
+spare_of(uint32 size)
+{
+	static uint8 *spares[MAX_SPARE_BITS + 1];
+
+	return size <= 1 << MAX_SPARE_BITS && (size & (size - 1)) == 0 ? &spares[pg_leftmost_one_pos32(size)] : NULL;
+}
+
+static uint8 *
+allocate(uint32 size)
+{
+	uint8	  **spare = spare_of(size);
+	uint8	   *memory = spare != NULL ? *spare : NULL;
+
+	if (memory == NULL)
+		return palloc(size);
+	*spare = NULL;
+	return memory;
+}
+
+static void
+release(uint8 *memory, uint32 size)
+{
+	uint8	  **spare = spare_of(size);
+
+	if (spare != NULL && *spare == NULL)
+		*spare = memory;
+	else
+		pfree(memory);
+}
 
 /* Without slack, a nearly full buffer that is consumed as fast as it is filled would be copied at each call. */
 void
@@ -37,12 +99,12 @@ qdb_buffer_add(QdbBuffer *buffer, const void *bytes, size_t length)
 	{
 		uint32		slack = buffer->data != buffer->memory ? buffer->length / 4 : 0;
 		uint32		size = pg_nextpower2_32(Max(buffer->length + length + slack, 256));
-		uint8	   *memory = palloc(size);
+		uint8	   *memory = allocate(size);
 
 		if (buffer->memory != NULL)
 		{
 			memcpy(memory, buffer->data, buffer->length);
-			pfree(buffer->memory);
+			release(buffer->memory, buffer->size);
 		}
 		buffer->memory = buffer->data = memory;
 		buffer->size = size;
@@ -66,22 +128,32 @@ qdb_buffer_add_message(QdbBuffer *buffer, char type, const void *body, size_t le
 	qdb_buffer_add(buffer, body, length);
 }
 
-void
-qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note)
+/* The result is valid until the next call. */
+QdbBytes
+qdb_encode_note(const QdbNote *note)
 {
 	static uint8 body[2 * QDB_NOTE_MAX_BYTES];
 	uint32		length = sizeof(body);
 
 	if (!qdb_note_encode(note, body, &length))
 		elog(ERROR, "could not encode router control message of kind %d", note->kind);
-	qdb_buffer_add_message(buffer, QDB_NOTE, body, length);
+	return (QdbBytes) {body, length};
+}
+
+void
+qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note)
+{
+	QdbBytes	body = qdb_encode_note(note);
+
+	qdb_buffer_add_message(buffer, QDB_NOTE, body.data, body.length);
 }
 
 void
 qdb_buffer_clear(QdbBuffer *buffer)
 {
-	if (buffer->memory != NULL)
-		pfree(buffer->memory);
+	if (buffer->memory == NULL)
+		return;
+	release(buffer->memory, buffer->size);
 	memset(buffer, 0, sizeof(*buffer));
 }
 
@@ -224,6 +296,8 @@ qdb_socket_close(QdbSocket *socket)
 		(void) SSL_shutdown(socket->ssl);
 	SSL_free(socket->ssl);
 	ERR_clear_error();
+	if (socket->fd >= 0 && socket->events != 0)
+		set_watched(socket->fd, NULL);
 	if (socket->fd >= 0)
 		close(socket->fd);
 	qdb_buffer_clear(&socket->in);
@@ -354,7 +428,7 @@ qdb_socket_flush(QdbSocket *socket)
 void
 qdb_socket_watch(QdbSocket *socket, bool reads)
 {
-	struct epoll_event event = {.data.ptr = socket};
+	struct epoll_event event = {.data.fd = socket->fd};
 
 	reads &= !socket->read_closed;
 	event.events = (reads ? EPOLLIN : 0) | (socket->out.length > 0 || (reads && socket->wants_write) ? EPOLLOUT : 0);
@@ -364,13 +438,12 @@ qdb_socket_watch(QdbSocket *socket, bool reads)
 				  socket->fd, &event) != 0)
 		ereport(ERROR, (errmsg("[router] could not register socket with epoll: %m")));
 	socket->events = event.events;
+	set_watched(socket->fd, event.events != 0 ? socket : NULL);
 }
 
 void
 qdb_socket_moved(QdbSocket *socket)
 {
-	struct epoll_event event = {.events = socket->events,.data.ptr = socket};
-
-	if (socket->fd >= 0 && socket->events != 0 && epoll_ctl(qdb_router_epoll, EPOLL_CTL_MOD, socket->fd, &event) != 0)
-		ereport(ERROR, (errmsg("[router] could not register socket with epoll: %m")));
+	if (socket->fd >= 0 && socket->events != 0)
+		set_watched(socket->fd, socket);
 }

@@ -59,6 +59,7 @@ extern int	qdb_router_epoll;
 
 extern void qdb_buffer_add(QdbBuffer *buffer, const void *bytes, size_t length);
 extern void qdb_buffer_add_message(QdbBuffer *buffer, char type, const void *body, size_t length);
+extern QdbBytes qdb_encode_note(const QdbNote *note);
 extern void qdb_buffer_add_note(QdbBuffer *buffer, const QdbNote *note);
 extern void qdb_buffer_add_u32(QdbBuffer *buffer, uint32 number);
 extern void qdb_buffer_drop(QdbBuffer *buffer, size_t length);
@@ -95,6 +96,9 @@ extern void qdb_socket_flush(QdbSocket *socket);
 
 /* Updates the events that epoll watches for this socket. */
 extern void qdb_socket_watch(QdbSocket *socket, bool reads);
+
+/* Returns the socket of an event, or NULL if it is no longer watched.  It may be a newer one, which has no event. */
+extern QdbSocket *qdb_watched_socket(int fd);
 
 /* Must be called after the struct has been copied to another address. */
 extern void qdb_socket_moved(QdbSocket *socket);

@@ -240,6 +240,13 @@ check_size(QdbStatements *all)
 		stop_storing(all);
 }
 
+/* Is it certain that a short request with a short response will not cause an overflow? */
+bool
+qdb_statements_have_room(const QdbStatements *all)
+{
+	return all->bytes < KEPT_BYTES / 2;
+}
+
 /* ---- the changes of a request ---- */
 
 /* Attaches what the server sent last to this statement.  A shape is missing if it was too large for a note. */

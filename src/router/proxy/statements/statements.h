@@ -38,6 +38,7 @@ typedef struct QdbStatement
 
 /* ---- statements.c ---- */
 extern void qdb_statement_requested(QdbStatements *all, const QdbMessage *request, uint64 position, bool unkept);
+extern bool qdb_statements_have_room(const QdbStatements *all);
 extern void qdb_statement_confirmed(QdbStatements *all);
 extern void qdb_statement_noted(QdbStatements *all, const char *name, QdbBytes text);
 extern void qdb_statement_analyzed(QdbStatements *all, QdbBytes signature);
@@ -80,6 +81,7 @@ extern void qdb_end_supply(QdbLink *link);
 
 /* Called when a backend that has rested gets its turn.  Returns true if it may lack named statements. */
 extern bool qdb_resume_supply(QdbSession *session, bool drops);
+extern bool qdb_begin_lease_supply(QdbSession *session);
 extern void qdb_supply_note(QdbLink *link, const QdbNote *note);
 extern void qdb_supply_rest_if_due(QdbLink *link);
 extern void qdb_supply_cancel(QdbLink *link);

@@ -314,14 +314,19 @@ qdb_take_unread_note(QdbSession *session, QdbBytes messages, bool last)
 /*
  * After the client's EOF has been forwarded, the backend could get no more statements.  So complete requests are
  * served first, unless the backend is going to cancel them at an EOF.  A request on a replica may yet need the primary.
+ * A shared backend would refuse a second request that comes without a switch.
  */
 bool
 qdb_withholds_eof(const QdbSession *session)
 {
 	const QdbSupply *supply = &session->link.supply;
 
-	return supply->stage != QDB_SUPPLY_IDLE || (qdb_is_away(session) && session->request.open) ||
-		(supply->incomplete && !supply->checks_client && session->request.closed);
+	if (supply->stage != QDB_SUPPLY_IDLE || (qdb_is_away(session) && session->request.open))
+		return true;
+	if (!session->request.closed || session->client.rest > session->client.in.length)
+		return session->link.awaits_lease;
+	return (!supply->checks_client && (supply->incomplete || session->link.shares)) ||
+		(session->link.shares && session->client.in.length > 0);
 }
 
 void
@@ -350,21 +355,24 @@ qdb_resume_supply(QdbSession *session, bool drops)
 	return supply->incomplete;
 }
 
-/* The other backend may have replaced the unnamed statement, so the Close of a RESUME drops that. */
+/* Does the backend's unnamed statement belong to another session, or has another backend replaced it? */
+static bool
+drops_unnamed(const QdbNote *note)
+{
+	return note->kind == QDB_NOTE_SWITCH ? note->change.kind != QDB_SWITCH_BACK :
+		note->kind == QDB_NOTE_TURN && note->turn.kind == QDB_TURN_RESUME;
+}
+
 static void
 add_note(QdbLink *link, const QdbNote *note)
 {
 	static const char unnamed[] = "S";
-	QdbBuffer	message = {0};
 
-	if (note->kind == QDB_NOTE_TURN && note->turn.kind == QDB_TURN_RESUME)
+	if (drops_unnamed(note))
 		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, unnamed, sizeof(unnamed));
 	else
 		qdb_buffer_add_message(&link->socket.out, QDB_MSG_CLOSE, no_portal, sizeof(no_portal));
-	qdb_buffer_add_note(&message, note);
-	qdb_buffer_drop(&message, QDB_HEADER_BYTES);
-	add_item_bytes(link, QDB_MSG_COPY_DATA, QDB_SUPPLY_TURN, (QdbBytes) {NULL, 0}, qdb_buffer_bytes(&message));
-	qdb_buffer_clear(&message);
+	add_item_bytes(link, QDB_MSG_COPY_DATA, QDB_SUPPLY_TURN, (QdbBytes) {NULL, 0}, qdb_encode_note(note));
 }
 
 static void
@@ -399,6 +407,16 @@ void
 qdb_supply_cancel(QdbLink *link)
 {
 	send_ahead(link, QDB_SUPPLY_CANCEL, NULL);
+}
+
+/* ---- leases ---- */
+
+/* Returns true if the backend lacks named statements. */
+bool
+qdb_begin_lease_supply(QdbSession *session)
+{
+	session->link.supply = (QdbSupply) {.accepted = true,.active = true};
+	return qdb_resume_supply(session, true);
 }
 
 /* ---- the move ---- */

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * router_shmem.h
+ * shmem.h
  *		Memory shared between the router and the server.
  *
  * The router survives crash restarts, so it must not use PostgreSQL's shared memory.  The postmaster

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
- * router_pool.c
+ * pool.c
  *		Where the sessions of the main router are: on which server, or released.
  *
  * A terminating process and the router both change the state of an entry atomically.  So either the session
- * ends without executing anything more, or that process learns that the session is no longer released.
+ * ends without sending another request to a backend, or that process learns that the session is no longer released.
  *
  *-------------------------------------------------------------------------
  */
-#include "base/router_pool.h"
+#include "base/router/pool.h"
 
 #include <sys/mman.h>
 
@@ -45,6 +45,7 @@ void		(*qdb_log_exclusive_locks) (void) = NULL;
 void		(*qdb_announce_commit) (void) = NULL;
 void		(*qdb_withdraw_commit) (bool committed) = NULL;
 bool		qdb_in_router_work = false;
+bool		qdb_login_repeats = false;
 
 static PoolShmem *shmem = NULL;
 
@@ -106,6 +107,12 @@ qdb_withdraw_released(int64 id)
 	entry->next_free = shmem->first_free;
 	shmem->first_free = id % CAPACITY + 1;
 	return (pg_atomic_exchange_u64(&entry->state, 0) & TERMINATED) == 0;
+}
+
+void
+qdb_post_released_activity(int64 id, TimestampTz time)
+{
+	shmem->entries[id % CAPACITY].session.idle_since = time;
 }
 
 bool

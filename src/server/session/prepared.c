@@ -7,11 +7,12 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "server/prepared.h"
+#include "server/session/prepared.h"
 
 #include "catalog/namespace.h"
 #include "parser/analyze.h"
 #include "parser/parser.h"
+#include "server/session/tables.h"
 #include "tcop/tcopprot.h"
 #include "tcop/utility.h"
 #include "utils/memutils.h"
@@ -52,6 +53,42 @@ qdb_parsed_statement(void)
 	const CachedPlanSource *source = dlist_container(CachedPlanSource, node, qdb_saved_statements()->prev);
 
 	return strcmp(source->query_context->name, "unnamed prepared statement") != 0 ? source : NULL;
+}
+
+/* Returns NULL until the first statement has been stored.  It is never destroyed. */
+static HTAB *
+table_of_names(void)
+{
+	static HTAB *table = NULL;
+
+	if (table == NULL)
+		table = qdb_find_table(TopMemoryContext, "Prepared Queries");
+	return table;
+}
+
+PreparedStatement *
+qdb_store_again(const char *name, CachedPlanSource *source, bool from_sql)
+{
+	PreparedStatement *entry = hash_search(table_of_names(), name, HASH_ENTER, NULL);
+
+	entry->plansource = source;
+	entry->from_sql = from_sql;
+	return entry;
+}
+
+void
+qdb_unstore(const char *name, const CachedPlanSource *source)
+{
+	const PreparedStatement *entry = FetchPreparedStatement(name, false);
+
+	if (entry != NULL && entry->plansource == source)
+		(void) hash_search(table_of_names(), name, HASH_REMOVE, NULL);
+}
+
+bool
+qdb_has_prepared_statements(void)
+{
+	return table_of_names() != NULL && hash_get_num_entries(table_of_names()) > 0;
 }
 
 static List *

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * router_feed.h
+ * feed.h
  *		Convert between a router's state and the messages of the feed (core/router/feed.h).
  *
  *-------------------------------------------------------------------------
@@ -8,7 +8,7 @@
 #ifndef QDB_BASE_ROUTER_FEED_H
 #define QDB_BASE_ROUTER_FEED_H
 
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 
 #include "lib/stringinfo.h"
 

@@ -1,14 +1,13 @@
 /*-------------------------------------------------------------------------
  *
- * session.c
+ * state.c
  *		Session state that PostgreSQL keeps private.
  *
- * Its hash tables are static variables, but each has a memory context that bears its name.  The entries for
- * sequences are a private struct, so they are used only in the versions whose layout we know.
+ * The entries for sequences are a private struct, which is the same in all supported versions.
  *
  *-------------------------------------------------------------------------
  */
-#include "server/session.h"
+#include "server/session/state.h"
 
 #include "access/xact.h"
 #include "catalog/namespace.h"
@@ -17,6 +16,7 @@
 #include "commands/sequence.h"
 #include "miscadmin.h"
 #include "server/settings.h"
+#include "server/session/tables.h"
 #include "storage/lmgr.h"
 #include "storage/lock.h"
 #include "utils/fmgrprotos.h"
@@ -24,10 +24,7 @@
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
-#define KNOWS_SEQUENCE_ENTRY	(PG_VERSION_NUM < 190000)
-#define SEQUENCE_TABLE			"Sequence values"
-
-/* An entry of that table. */
+/* An entry of the table of sequence values. */
 typedef struct SequenceEntry
 {
 	Oid			sequence;
@@ -49,38 +46,18 @@ typedef struct PackedSequence
 	int64		step;
 } PackedSequence;
 
-/* The identifier of a table's context is the copy of its name that follows the opaque struct. */
-static ptrdiff_t
-name_offset(void)
-{
-	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Oid)};
-	static ptrdiff_t offset = 0;
-	HTAB	   *sample;
-
-	if (offset != 0)
-		return offset;
-	sample = hash_create("quantadb sample", 1, &control, HASH_ELEM | HASH_BLOBS);
-	offset = GetMemoryChunkContext(sample)->ident - (const char *) sample;
-	hash_destroy(sample);
-	return offset;
-}
-
 /* Returns NULL if the table has not been created. */
 static HTAB *
-find_table(const char *name)
+sequence_table(void)
 {
-	for (MemoryContext context = TopMemoryContext->firstchild; context != NULL; context = context->nextchild)
-	{
-		if (context->ident != NULL && strcmp(context->name, "dynahash") == 0 && strcmp(context->ident, name) == 0)
-			return (HTAB *) (unconstify(char *, context->ident) - name_offset());
-	}
-	return NULL;
+	static MemoryContext mark = NULL;
+
+	return qdb_find_transient_table("Sequence values", &mark);
 }
 
 static pg_noinline List *
-list_entries(const char *name)
+list_entries(HTAB *table)
 {
-	HTAB	   *table = find_table(name);
 	HASH_SEQ_STATUS scan;
 	List	   *entries = NIL;
 	void	   *entry;
@@ -109,27 +86,26 @@ qdb_default_role(void)
 List *
 qdb_list_prepared_names(void)
 {
-	return list_entries("Prepared Queries");
+	return list_entries(qdb_find_table(TopMemoryContext, "Prepared Queries"));
 }
 
 bool
 qdb_has_sequence_values(void)
 {
-	return find_table(SEQUENCE_TABLE) != NULL;
+	return sequence_table() != NULL;
 }
 
-/* In every version, an entry begins with its key. */
 List *
 qdb_list_drawn_sequences(void)
 {
 	List	   *sequences = NIL;
 	ListCell   *cell;
 
-	foreach(cell, list_entries(SEQUENCE_TABLE))
+	foreach(cell, list_entries(sequence_table()))
 	{
 		const SequenceEntry *entry = lfirst(cell);
 
-		if (!KNOWS_SEQUENCE_ENTRY || entry->has_current)
+		if (entry->has_current)
 			sequences = lappend_oid(sequences, entry->sequence);
 	}
 	return sequences;
@@ -139,20 +115,18 @@ qdb_list_drawn_sequences(void)
 bool
 qdb_may_have_missed_value(Oid sequence)
 {
-	HTAB	   *table = find_table(SEQUENCE_TABLE);
+	HTAB	   *table = sequence_table();
 	const SequenceEntry *entry = table != NULL ? hash_search(table, &sequence, HASH_FIND, NULL) : NULL;
 
-	return entry != NULL && (!KNOWS_SEQUENCE_ENTRY || !entry->has_current);
+	return entry != NULL && !entry->has_current;
 }
 
-bool
+void
 qdb_pack_sequence_values(StringInfo packed)
 {
 	ListCell   *cell;
 
-	if (!KNOWS_SEQUENCE_ENTRY)
-		return false;
-	foreach(cell, list_entries(SEQUENCE_TABLE))
+	foreach(cell, list_entries(sequence_table()))
 	{
 		const SequenceEntry *entry = lfirst(cell);
 		PackedSequence one = {entry->sequence, entry->file, entry->current, entry->cached_until};
@@ -163,7 +137,44 @@ qdb_pack_sequence_values(StringInfo packed)
 			one.step = entry->step;
 		appendBinaryStringInfo(packed, (char *) &one, sizeof(one));
 	}
+}
+
+/* Consumes one from the front of the packed values.  Returns false at their end. */
+static bool
+take_packed(const uint8 **packed, uint32 *length, PackedSequence *one)
+{
+	if (*length < sizeof(*one))
+		return false;
+	memcpy(one, *packed, sizeof(*one));
+	*packed += sizeof(*one);
+	*length -= sizeof(*one);
 	return true;
+}
+
+void
+qdb_add_earlier_values(StringInfo packed, const uint8 *earlier, uint32 length)
+{
+	List	   *drawn = qdb_list_drawn_sequences();
+	PackedSequence one;
+
+	while (take_packed(&earlier, &length, &one))
+	{
+		if (!list_member_oid(drawn, one.sequence))
+			appendBinaryStringInfo(packed, (char *) &one, sizeof(one));
+	}
+}
+
+bool
+qdb_has_cached_values(const uint8 *packed, uint32 length)
+{
+	PackedSequence one;
+
+	while (take_packed(&packed, &length, &one))
+	{
+		if (one.current != one.cached_until)
+			return true;
+	}
+	return false;
 }
 
 /* A session needs no privilege on the sequence of an identity column.  An abort restores the user. */
@@ -189,7 +200,7 @@ call_as_superuser(PGFunction function, Oid sequence)
 Oid
 qdb_last_sequence(void)
 {
-	List	   *entries = list_entries(SEQUENCE_TABLE);
+	List	   *entries = list_entries(sequence_table());
 	int			n = list_length(entries);
 	int64	   *saved = palloc(n * sizeof(int64));
 	volatile Oid last;
@@ -229,7 +240,7 @@ create_entry(Oid sequence)
 static SequenceEntry *
 make_last(Oid sequence)
 {
-	SequenceEntry *entry = hash_search(find_table(SEQUENCE_TABLE), &sequence, HASH_FIND, NULL);
+	SequenceEntry *entry = hash_search(sequence_table(), &sequence, HASH_FIND, NULL);
 	bool		read_only = XactReadOnly;
 
 	entry->has_current = true;
@@ -246,7 +257,7 @@ qdb_set_current_value(Oid sequence, int64 value)
 {
 	SequenceEntry *entry;
 
-	if (!KNOWS_SEQUENCE_ENTRY || !create_entry(sequence))
+	if (!create_entry(sequence))
 	{
 		ResetSequenceCaches();
 		return false;
@@ -259,19 +270,18 @@ qdb_set_current_value(Oid sequence, int64 value)
 void
 qdb_unpack_sequence_values(const uint8 *packed, uint32 length, Oid last, bool keeps_cache)
 {
-	if (length > 0 && !KNOWS_SEQUENCE_ENTRY)
-		return;					/* after a major upgrade, as after a failover */
-	if (OidIsValid(last) && create_entry(last))
+	List	   *drawn = qdb_list_drawn_sequences();
+	PackedSequence one;
+
+	if (drawn == NIL && OidIsValid(last) && create_entry(last))
 		(void) make_last(last);
-	for (uint32 done = 0; done + sizeof(PackedSequence) <= length; done += sizeof(PackedSequence))
+	while (take_packed(&packed, &length, &one))
 	{
-		PackedSequence one;
 		SequenceEntry *entry;
 
-		memcpy(&one, packed + done, sizeof(one));
-		if (!qdb_has_sequence_values() && !create_entry(one.sequence))
+		if (list_member_oid(drawn, one.sequence) || (!qdb_has_sequence_values() && !create_entry(one.sequence)))
 			continue;
-		entry = hash_search(find_table(SEQUENCE_TABLE), &one.sequence, HASH_ENTER, NULL);
+		entry = hash_search(sequence_table(), &one.sequence, HASH_ENTER, NULL);
 		entry->file = one.file;
 		entry->locked_in = InvalidLocalTransactionId;
 		entry->has_current = true;

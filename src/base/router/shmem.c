@@ -1,17 +1,18 @@
 /*-------------------------------------------------------------------------
  *
- * router_shmem.c
+ * shmem.c
  *		Memory shared between the router and the server.
  *
  *-------------------------------------------------------------------------
  */
-#include "base/router_shmem.h"
+#include "base/router/shmem.h"
 
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 
-#include "base/router_pool.h"
+#include "base/router/pool.h"
+#include "base/router/queue.h"
 #include "base/shared.h"
 
 #define READ_ATTEMPTS	100
@@ -72,6 +73,7 @@ qdb_make_router_shmem(void)
 		pg_atomic_init_u64(&shmem->member_due_us[i], 0);
 	pg_atomic_init_u64(&shmem->dismissal, 0);
 	qdb_make_pool_shmem();
+	qdb_make_queue_shmem();
 	pg_atomic_init_u32(&shmem->hold.watching, 0);
 	pg_atomic_init_u64(&shmem->hold.wanted, 0);
 	pg_atomic_init_u32(&shmem->hold.asleep, 0);

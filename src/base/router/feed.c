@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
- * router_feed.c
+ * feed.c
  *		Convert between a router's state and the messages of the feed.
  *
  *-------------------------------------------------------------------------
  */
-#include "base/router_feed.h"
+#include "base/router/feed.h"
 
 void
 qdb_put_feed_request(StringInfo out, const QdbFeedRequest *request)

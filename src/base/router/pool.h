@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
- * router_pool.h
+ * pool.h
  *		Where the sessions of the main router are: on which server, or released.
  *
- * As in router_shmem.h, the postmaster maps this memory once, and it has no locks.
+ * As in shmem.h, the postmaster maps this memory once, and it has no locks.
  *
  *-------------------------------------------------------------------------
  */
@@ -61,6 +61,9 @@ extern void (*qdb_check_catalog_read) (void);
 /* The backend is inspecting or restoring its session for the router.  That is not a read, and must not wait. */
 extern bool qdb_in_router_work;
 
+/* The backend has logged in before, and is now authenticating another client of the same user and database. */
+extern bool qdb_login_repeats;
+
 extern void qdb_make_pool_shmem(void);
 
 /* For the router. */
@@ -68,6 +71,7 @@ extern void qdb_reset_pool_shmem(void);
 extern bool qdb_can_publish_released(void);
 extern int64 qdb_publish_released(const QdbReleased *session);	/* returns its ID */
 extern bool qdb_withdraw_released(int64 id);	/* false if it was terminated */
+extern void qdb_post_released_activity(int64 id, TimestampTz time);
 extern bool qdb_released_is_terminated(int64 id);
 extern uint32 qdb_count_terminations(void);
 extern void qdb_publish_node_sessions(uint32 slot, uint64 member, uint32 sessions);

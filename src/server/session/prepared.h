@@ -5,16 +5,25 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef QDB_SERVER_PREPARED_H
-#define QDB_SERVER_PREPARED_H
+#ifndef QDB_SERVER_SESSION_PREPARED_H
+#define QDB_SERVER_SESSION_PREPARED_H
 
 #include "server/server.h"
 
+#include "commands/prepare.h"
 #include "nodes/parsenodes.h"
 #include "utils/plancache.h"
 
 /* Returns the head of the ring of all saved CachedPlanSources. */
 extern const dlist_node *qdb_saved_statements(void);
+
+/* Like StorePreparedStatement(), for a statement that has been stored before.  The name must be free. */
+extern PreparedStatement *qdb_store_again(const char *name, CachedPlanSource *source, bool from_sql);
+
+/* Like DropPreparedStatement(), but keeps the plan.  Does nothing if the name belongs to another statement. */
+extern void qdb_unstore(const char *name, const CachedPlanSource *source);
+
+extern bool qdb_has_prepared_statements(void);
 
 /* Called while ParseComplete is sent.  Returns the new statement, or NULL if it is the unnamed one. */
 extern const CachedPlanSource *qdb_parsed_statement(void);
@@ -38,4 +47,4 @@ extern bool qdb_was_parsed_with_escapes(const CachedPlanSource *source, const ch
 extern CachedPlanSource *qdb_make_invalid_statement(RawStmt *raw, const char *text, const Oid *types, int ntypes,
 													TupleDesc result);
 
-#endif							/* QDB_SERVER_PREPARED_H */
+#endif							/* QDB_SERVER_SESSION_PREPARED_H */
