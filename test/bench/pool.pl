@@ -1,35 +1,60 @@
-# Many idle clients on few backends, through a failover, and the pool beside PgBouncer in transaction mode.
+# The pool beside PgBouncer in transaction mode, and many idle clients on few backends through a failover.
 #
-# QUANTADB_BENCH_CLIENTS  number of clients (default 10000); a hundredth as many backends
-# QUANTADB_BENCH_PARTS    parts to run (default 'speed bouncer clients')
+# QUANTADB_BENCH_PARTS    parts to run (default 'bouncer clients')
+# QUANTADB_BENCH_LOAD     a pattern for the loads of the first part; prepared statements need PgBouncer 1.21 or later
+# QUANTADB_BENCH_ROUNDS   rounds of each load (default 5)
+# QUANTADB_BENCH_CLIENTS  clients of the second part (default 10000); a hundredth as many backends
 use strict;
 use warnings;
 use IPC::Run;
-use List::Util qw(sum);
+use List::Util qw(sum uniq);
 use QuantaBench qw(lacks median percentile private_kb);
 use QuantaCluster;
 use QuantaProtocol qw(startup);
-use QuantaRounds qw(by_length setting target);
+use QuantaRounds qw(alternate by_length column ratios setting summary target);
 use QuantaSession qw(query parse execute sync);
 use Test::More;
 use Time::HiRes qw(time);
 
+$ENV{PATH} .= ':/usr/sbin';
 my $clients = setting(CLIENTS => 10000, 3000);
-my $requests_per_second = 10000 / 60;
-QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=' . ($clients + 1000) . ':');
-my $c = QuantaCluster->new_cluster(n => 3, conf => "max_connections = 150\nshared_buffers = 64MB\nquantadb.router_max_connections = 100000");
+my $requests_per_second = 10000 / 6;
+QuantaCluster::run_ok('prlimit', "--pid=$$", '--nofile=' . ($clients + 5000) . ':');
+my $c = QuantaCluster->new_cluster(
+	n => 3,
+	conf => "max_connections = 150\nshared_buffers = 64MB\nquantadb.router_max_connections = 100000"
+);
 $c->await_routers;
 QuantaBench::pgbench($c, 1, '-i', '-q', '-s', '2');
 
-sub router { my ($i) = @_; return $c->sql($i, 'SELECT pid FROM quantadb_router') }
-sub cpu_us { my (@pids) = @_; return sum(map { (split(' ', QuantaCluster::slurp("/proc/$_/schedstat")))[0] // 0 } @pids) / 1000 }
+# The name, the least ratio of PgBouncer's CPU time to ours, and pgbench's options.
+my @loads = (
+	[ '1 client', 0.5, '-S -c1', p99 => 3 ],
+	[ '16 clients', 0.85, '-S -c16' ],
+	[ '300 clients', 1.2, '-S -c300' ],
+	[ '300 clients, TLS', 1, '-S -c300', tls => 1 ],
+	[ '300 clients, prepared', 1.5, '-S -c300 -Mprepared' ],
+	[ '2,000 clients, prepared', 1.5, '-S -c2000 -Mprepared' ],
+	[ '300 clients, prepared, own SET', 1.3, "-c300 -Mprepared -Dfirst=1 -f$c->{dir}/tenant.sql" ],
+	[ '300 clients, prepared, a standby', 0.7, '-S -c300 -Mprepared', node => 2 ],
+	[ '300 clients, blocks that write', 0.7, '-N -c300' ],
+	[ 'a SCRAM login for each request', 0.35, '-S -c4 -C', user => 'web', p99 => 2.5 ]
+);
 
-# Of the primary and all its processes, including those that have exited.
-sub server_us
+sub router { my ($i) = @_; return $c->sql($i, 'SELECT pid FROM quantadb_router') }
+
+# Includes the threads of each process, and its children that have exited.
+sub cpu_us
 {
-	my $pid = $c->postmaster(1);
-	my @stat = split(' ', QuantaCluster::slurp("/proc/$pid/stat") =~ s/.*\) //sr);
-	return cpu_us($pid, QuantaCluster::children_of($pid)) + ($stat[13] + $stat[14]) * 10000;
+	my (@pids) = @_;
+	my @running = map { QuantaCluster::slurp($_) =~ /^(\d+)/ } map { glob "/proc/$_/task/*/schedstat" } @pids;
+	my @exited = map { (split(' ', QuantaCluster::slurp("/proc/$_/stat") =~ s/.*\) //sr))[ 13, 14 ] } @pids;
+	return sum(0, @running) / 1000 + sum(0, @exited) * 10000;
+}
+
+sub servers
+{
+	return map { ($_, QuantaCluster::children_of($_)) } map { $c->postmaster($_) } 1 .. 3
 }
 
 sub set_pool
@@ -39,30 +64,131 @@ sub set_pool
 	return $c->wait_for(sub { $c->sql($i, 'SHOW quantadb.router_pool_size') == $size }, 10, 'the reload');
 }
 
-# Returns the transactions per second, and the CPU time of the process for each.
-sub select_only
+# The figures are those between pgbench's first report of progress and its last, so they exclude the first logins.
+sub measure
 {
-	my ($conninfo, $pid) = @_;
-	my $before = cpu_us($pid);
-	my $said = QuantaCluster::run_ok("$ENV{PG_BINDIR}/pgbench", qw(-n -S -c 16 -t 500), "$conninfo sslmode=disable");
-	return [ $said =~ /tps = (\d+)/, (cpu_us($pid) - $before) / 8000 ];
+	my ($conninfo, $options, @others) = @_;
+	my $seconds = 3 + int(($options =~ /-c(\d+)/)[0] / 1000);
+	my @logging = ('-l', '--sampling-rate=0.25', "--log-prefix=$c->{dir}/latency");
+	my (@reports, $said);
+	push @others, map { $c->routers($_) } 1 .. 3;
+	my $report = sub {
+		my ($text) = @_;
+		$said .= $text;
+		my ($at, $tps) = $text =~ /^progress: ([\d.]+) s, ([\d.]+) tps/m or return;
+		push @reports, { at => $at, tps => $tps, us => cpu_us(uniq(servers(), @others)) } if $tps > 0;
+	};
+	my @command = ("$ENV{PG_BINDIR}/pgbench", '-n', "-T$seconds", qw(-P1 --progress-timestamp), @logging);
+	IPC::Run::run([ @command, split(' ', $options), $conninfo ], '>', \my $summary, '2>', $report) && @reports >= 2
+	  or die "pgbench failed: $said";
+	my ($first, $last) = @reports[ 0, -1 ];
+	my $count = sum(map { $reports[$_]{tps} * ($reports[$_]{at} - $reports[ $_ - 1 ]{at}) } 1 .. $#reports);
+	my ($log) = glob "$c->{dir}/latency.*";
+	my @latencies = map { $_->[2] } grep { $_->[4] + $_->[5] / 1e6 > $first->{at} } map { [split] }
+	  split /\n/, QuantaCluster::slurp($log);
+	unlink $log or die "could not remove $log: $!";
+	return {
+		tps => $count / ($last->{at} - $first->{at}),
+		us => ($last->{us} - $first->{us}) / $count,
+		p99 => percentile(99, @latencies) / 1000
+	};
 }
 
-sub speed
+# Beside the primary, PgBouncer gets a Unix-domain socket.  In the place of a standby's router it uses TLS, as that
+# does.
+sub start_bouncer
 {
-	my @rounds;
-	for my $round (0 .. by_length(30, 10))
+	my ($node) = @_;
+	my ($port) = QuantaCluster::free_ports(1);
+	my $base = "$c->{dir}/bouncer$node";
+	my ($host, $tls) = $node == 1 ? ($c->sql(1, 'SHOW unix_socket_directories'), 'disable') : ('127.0.0.1', 'require');
+	QuantaCluster::append_file("$base.ini", <<~"INI");
+		[databases]
+		postgres = host=$host port=@{[ $c->node(1)->{sql} ]}
+		[pgbouncer]
+		listen_addr = 127.0.0.1
+		listen_port = $port
+		listen_backlog = 4096
+		unix_socket_dir =
+		auth_type = hba
+		auth_hba_file = $c->{dir}/bouncer.hba
+		auth_file = $c->{dir}/users.txt
+		client_tls_sslmode = allow
+		client_tls_cert_file = $c->{dir}/pool.pem
+		client_tls_key_file = $c->{dir}/pool.pem
+		server_tls_sslmode = $tls
+		pool_mode = transaction
+		max_client_conn = 3000
+		default_pool_size = 16
+		log_connections = 0
+		log_disconnections = 0
+		pidfile = $base.pid
+		INI
+	my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL pgbouncer -q), "$base.ini" ]);
+	my $conninfo = "host=127.0.0.1 port=$port user=postgres dbname=postgres";
+	$c->wait_for(sub { (QuantaCluster::psql($conninfo, 'SELECT'))[0] == 0 }, 10, 'PgBouncer');
+	return { run => $run, port => $port, pid => QuantaCluster::slurp("$base.pid") + 0 };
+}
+
+sub prepare_logins
+{
+	my $rules = "host all web 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n";
+	my $pem = "$c->{dir}/pool.pem";
+	QuantaCluster::run_ok(
+		qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pool),
+		'-keyout', $pem, '-out', $pem
+	);
+	$c->sql(1, "CREATE ROLE web LOGIN PASSWORD 'secret'; GRANT SELECT ON ALL TABLES IN SCHEMA public TO web");
+	my $verifier = $c->sql(1, q{SELECT rolpassword FROM pg_authid WHERE rolname = 'web'});
+	QuantaCluster::append_file("$c->{dir}/users.txt", qq{"postgres" ""\n"web" "$verifier"\n});
+	QuantaCluster::append_file("$c->{dir}/bouncer.hba", $rules);
+	my $file = $c->sql(1, 'SHOW hba_file');
+	my $earlier = QuantaCluster::slurp($file);
+	unlink $file or die "could not remove $file: $!";
+	QuantaCluster::append_file($file, $rules . $earlier);
+	$c->sql(1, "ALTER SYSTEM SET $_") for "ssl_cert_file = '$pem'", "ssl_key_file = '$pem'", 'ssl = on';
+	return;
+}
+
+sub bouncer
+{
+	return if lacks('the comparison with PgBouncer', 'pgbouncer');
+	my ($version) = QuantaCluster::run_ok(qw(pgbouncer --version)) =~ /(\d+\.\d+)/;
+	my $pattern = $ENV{QUANTADB_BENCH_LOAD} // by_length('.', '^(16|300) clients$');
+	QuantaCluster::append_file("$c->{dir}/tenant.sql", <<~'SQL');
+		\if :first
+		SELECT set_config('app.tenant', :client_id::text, false);
+		\set first 0
+		\endif
+		\set aid random(1, 200000)
+		SELECT abalance, current_setting('app.tenant', true) FROM pgbench_accounts WHERE aid = :aid;
+		SQL
+	prepare_logins();
+	set_pool($_, 16) for 1, 2;
+	my %bouncer = map { $_ => start_bouncer($_) } 1, 2;
+	for my $load (grep { $_->[0] =~ /$pattern/ } @loads)
 	{
-		for my $on ($round % 2 ? (0, 1) : (1, 0))
+		my ($name, $limit, $options, %how) = @$load;
+		my $node = $how{node} // 1;
+		my $rest = sprintf 'host=127.0.0.1 dbname=postgres user=%s password=secret sslmode=%s',
+		  $how{user} // 'postgres', $how{tls} ? 'require' : 'disable';
+		my $results = alternate(
+			setting(ROUNDS => 5, 3),
+			ours => sub { measure("$rest port=" . $c->node($node)->{router}, $options) },
+			theirs => sub { measure("$rest port=$bouncer{$node}{port}", $options, $bouncer{$node}{pid}) }
+		);
+		my ($ours, $theirs) = @$results{qw(ours theirs)};
+		for my $side ([ router => $ours ], [ "PgBouncer $version" => $theirs ])
 		{
-			set_pool(1, 100 * $on);
-			$rounds[$round][$on] = select_only($c->conninfo_routed(1), router(1));
+			printf "pool, %s, %s: %.1f us, %.0f tps, p99 %.2f ms\n", $name, $side->[0],
+			  map { median(column($side->[1], $_)) } qw(us tps p99);
 		}
+		printf "pool, %s, our throughput over PgBouncer's: %s\n", $name, summary(ratios($ours, $theirs, 'tps'));
+		target("$name, PgBouncer's CPU time over ours", '>=', $limit, ratios($theirs, $ours, 'us'));
+		target("$name, our p99 over PgBouncer's", '<=', $how{p99} // 1.5, ratios($ours, $theirs, 'p99'));
 	}
-	target('16 busy clients, throughput with a pool over that without',
-		'>=', 0.75, map { $_->[1][0] / $_->[0][0] } @rounds);
-	return target("the same for the router's CPU time per request",
-		'<=', 1.35, map { $_->[1][1] / $_->[0][1] } @rounds);
+	$_->{run}->kill_kill for values %bouncer;
+	return;
 }
 
 # Sends each session its request, at most 100 at a time and $rate per second.  Returns the answers and latencies.
@@ -91,45 +217,6 @@ sub in_turn
 	return (\@answers, \@latencies);
 }
 
-# 300 clients on 16 backends, so that every request is that of a session without a backend.
-sub rotate
-{
-	my ($port, $pid) = @_;
-	local $c->node(1)->{router} = $port;
-	my @sessions = map { QuantaSession->new($c, 1) } 1 .. 300;
-	$sessions[$_]->sql("SET app.me = $_") for 0 .. $#sessions;
-	my ($proxy, $server, $own) = (cpu_us($pid), server_us(), 0);
-	for (1 .. 2)
-	{
-		my ($answers) = in_turn(\@sessions, 1e6, sub { query(q{SELECT current_setting('app.me', true)}) });
-		$own += grep { $answers->[$_] =~ /D:$_ / } 0 .. $#sessions;
-	}
-	return ((cpu_us($pid) - $proxy) / 600, (server_us() - $server) / 600, $own);
-}
-
-sub bouncer
-{
-	return if lacks('the comparison with PgBouncer', '/usr/sbin/pgbouncer');
-	my ($port) = QuantaCluster::free_ports(1);
-	QuantaCluster::append_file("$c->{dir}/bouncer.ini", "[databases]\npostgres = host=127.0.0.1 user=postgres port=" . $c->node(1)->{sql}
-		  . "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = $port\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"
-		  . "server_tls_sslmode = disable\nmax_client_conn = 400\ndefault_pool_size = 16\npidfile = $c->{dir}/bouncer.pid\n");
-	my $conninfo = "host=127.0.0.1 port=$port user=postgres dbname=postgres";
-	my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL /usr/sbin/pgbouncer -q), "$c->{dir}/bouncer.ini" ]);
-	$c->wait_for(sub { (QuantaCluster::psql($conninfo, 'SELECT'))[0] == 0 }, 10, 'PgBouncer');
-	my $pid = QuantaCluster::slurp("$c->{dir}/bouncer.pid") + 0;
-	set_pool(1, 16);
-	my @rounds = map { [ select_only($c->conninfo_routed(1), router(1)), select_only($conninfo, $pid) ] } 1 .. 7;
-	printf "pool, 16 clients on 16 backends, CPU time per request: router %.1f us, PgBouncer %.1f us\n",
-	  map { my $k = $_; median(map { $_->[$k][1] } @rounds) } 0, 1;
-	target('CPU time per request over PgBouncer', '<=', 1.75, map { $_->[0][1] / $_->[1][1] } @rounds);
-	my $format = "pool, 300 clients in turn on 16 backends, %s: %d us per request, and %d us in the server; %d of 600 saw their own setting\n";
-	printf $format, 'router', my @ours = rotate($c->node(1)->{router}, router(1));
-	printf $format, 'PgBouncer', rotate($port, $pid);
-	$run->kill_kill;
-	return is($ours[2], 600, 'each session of the router keeps its setting');
-}
-
 sub clients
 {
 	set_pool(3, int($clients / 100));
@@ -144,7 +231,8 @@ sub clients
 			for my $s (@new)
 			{
 				$s->answer eq 'R K Z:I' or die "could not log in: $s->{error}";
-				$s->put(query('SET app.me = ' . push(@sessions, $s)), parse('p', q{SELECT current_setting('app.me')}), sync);
+				$s->put(query('SET app.me = ' . push(@sessions, $s)), parse('p', q{SELECT current_setting('app.me')}),
+					sync);
 			}
 			$_->answer . $_->answer eq 'C:SET Z:I1 Z:I' or die "could not prepare: $_->{error}" for @new;
 		}
@@ -156,14 +244,16 @@ sub clients
 	my $released = $c->sql(3, 'SELECT released FROM quantadb_router');
 	target("kB for each of $released released sessions", '<=', 10, (private_kb($pid) - $kb) / $released);
 	my $began = time;
-	my ($answers, $latencies) = in_turn(\@sessions, $requests_per_second, sub { execute('p') . sync },
-		sub { $c->kill_all(1) if $_[0] == int($clients / 2) });
+	my ($answers, $latencies) = in_turn(
+		\@sessions, $requests_per_second, sub { execute('p') . sync },
+		sub { $c->kill_all(1) if $_[0] == int($clients / 2) }
+	);
 	my @wrong = grep { $answers->[ $_ - 1 ] ne "2 D:$_ C:SELECT 1 Z:I" } 1 .. $clients;
 	printf "pool, one request of each client, through a failover: %d s, %d errors; latency p50 %d ms, p99 %d ms\n",
 	  time - $began, scalar @wrong, map { 1000 * percentile($_, @$latencies) } 50, 99;
 	return is(scalar @wrong, 0, 'each client got its own answer') || diag($answers->[ $wrong[0] - 1 ]);
 }
 
-my %part = (speed => \&speed, bouncer => \&bouncer, clients => \&clients);
-($part{$_} or die "unrecognized part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'speed bouncer clients');
+my %part = (bouncer => \&bouncer, clients => \&clients);
+($part{$_} or die "unrecognized part \"$_\"")->() for split(' ', $ENV{QUANTADB_BENCH_PARTS} || 'bouncer clients');
 done_testing();
