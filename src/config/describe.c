@@ -32,6 +32,7 @@ static const char expected_to_differ[] =
 "transaction_read_only unix_socket_* wal_buffers quantadb.advertise_host quantadb.http_port "
 "quantadb.ignore_differences quantadb.key_passphrase_command quantadb.listen_addresses quantadb.node_name "
 "quantadb.link_address quantadb.peers quantadb.priority quantadb.raft_port quantadb.replication_port quantadb.router_port "
+"quantadb.router_auto_port quantadb.router_replica_port "
 "quantadb.join_as quantadb.region quantadb.secret_file quantadb.stop_if_blank quantadb.tls_* quantadb.upstream "
 "quantadb.monitor_token_file quantadb.role_change_* quantadb.scrub_* quantadb.warm_interval";
 
