@@ -54,7 +54,7 @@ my $first_pid = unpack('N', $sleeper->{key});
 
 my %unlogged = map { $_ => session($_) } 'INSERT INTO staged VALUES (1)', 'TABLE staged', 'COPY staged TO STDOUT',
   'INSERT INTO parts VALUES (1)', 'CREATE UNLOGGED TABLE made AS SELECT 1', q{SELECT nextval('counter')},
-  q{SELECT nextval('counter'::text)}, 'INSERT INTO numbered DEFAULT VALUES',
+  q{SELECT nextval('counter'::text)}, 'INSERT INTO numbered DEFAULT VALUES', q{COPY parts FROM PROGRAM 'echo 2'},
   q{ALTER SEQUENCE counter CACHE 1; SELECT setval('counter'::text, 5)};
 my $reading = session([ 'SET work_mem = 777', 'BEGIN', 'TABLE staged' ]);
 my $idle = session('TABLE staged');

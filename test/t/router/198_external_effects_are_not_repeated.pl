@@ -18,6 +18,11 @@ $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXT
 	CREATE SERVER other FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '$host', port '$port', dbname 'postgres');
 	CREATE USER MAPPING FOR postgres SERVER other; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
 	CREATE TABLE parts (x int) PARTITION BY LIST (x); CREATE FOREIGN TABLE written PARTITION OF parts DEFAULT SERVER other;
+	CREATE TABLE grown (x int) PARTITION BY RANGE (x); CREATE TABLE first PARTITION OF grown FOR VALUES FROM (0) TO (5);
+	CREATE TABLE later PARTITION OF grown DEFAULT PARTITION BY LIST (x);
+	CREATE TABLE local (x int) PARTITION BY LIST (x); CREATE TABLE rest PARTITION OF local DEFAULT;
+	CREATE TABLE parent (x int);
+	CREATE FOREIGN TABLE heir () INHERITS (parent) SERVER other OPTIONS (table_name 'written');
 	CREATE FOREIGN TABLE program (x text) SERVER files OPTIONS (program 'echo scan >>$runs');
 	CREATE TABLE t (x text); CREATE TABLE stamped (at timestamp); INSERT INTO stamped VALUES (now());
 	CREATE TRIGGER stamp BEFORE UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION moddatetime(at);
@@ -27,6 +32,15 @@ $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXT
 		AS \$\$ SELECT 0 FROM pg_sleep(CASE current_setting('quantadb.node_name') WHEN 'n1' THEN 600 ELSE 0 END) \$\$});
 
 sub block { my ($body) = @_; return "DO \$\$ BEGIN $body; PERFORM stall(); END \$\$" }
+
+my $writer = QuantaSession->new($c, 3);
+my $writes = q{INSERT INTO local VALUES (1); COPY local FROM '/dev/null'};
+my $listings = q{SELECT pg_stat_get_xact_numscans('pg_inherits_parent_index'::regclass)};
+$writer->sql("BEGIN; $writes");
+my $listed = $writer->sql($listings);
+$writer->sql($writes);
+is($writer->sql($listings), $listed, 'further writes do not list the partitions of their table');
+$writer->sql('ROLLBACK');
 
 # A replica cannot write a receipt, so the router itself must know of the action before it happens.
 $c->wait_replayed($_, 1) for 2, 3;
@@ -56,6 +70,10 @@ my @cases = (
 	[ 'a scan that runs a program', '', block('PERFORM FROM program'), $unknown ],
 	[ 'a foreign table', '', block('INSERT INTO written VALUES (1)'), $unknown ],
 	[ 'a foreign partition', 'BEGIN; INSERT INTO parts VALUES (2)', 'SELECT stall()', $unknown ],
+	[ 'a foreign partition that another session has added', 'BEGIN; INSERT INTO grown VALUES (1)',
+		block('INSERT INTO grown VALUES (5)'), $unknown ],
+	[ 'a foreign child', '', block('DELETE FROM parent WHERE x = 0'), $unknown ],
+	[ 'local partitions', 'INSERT INTO local VALUES (1)', block('INSERT INTO local VALUES (1)'), $resent ],
 	[ 'a logical message', '', block(q{PERFORM pg_logical_emit_message(false, 'a', 'b')}), $unknown ],
 	[ 'a trigger in C', q{SET quantadb.router_safe_libraries = 'lo, pgcrypto'}, block('UPDATE stamped SET at = NULL'), $unknown ],
 	[ 'a safe library', '', block('PERFORM gen_random_bytes(1)'), $resent ],
@@ -65,6 +83,8 @@ my @cases = (
 	[ 'router_resend in the same request', '', block('SET LOCAL quantadb.router_resend = off'), qr/^E:40001 Z:I$/ ]);
 my %session = map { $_->[0] => QuantaSession->new($c, 3) } @cases;
 $session{ $_->[0] }->sql($_->[1]) for @cases;
+$c->sql(1,
+	q{CREATE FOREIGN TABLE added PARTITION OF later FOR VALUES IN (5) SERVER other OPTIONS (table_name 'written')});
 my @running = grep { defined $_->[2] } @cases;
 $session{ $_->[0] }->put(query($_->[2])) for @running;
 my $waiting = 'SELECT count(*) FROM pg_stat_activity JOIN quantadb_routed_sessions USING (pid) WHERE wait_event = ';

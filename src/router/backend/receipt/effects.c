@@ -13,12 +13,8 @@
  */
 #include "router/backend/receipt/receipt.h"
 
-#include "access/genam.h"
-#include "access/table.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_foreign_table.h"
-#include "catalog/pg_inherits.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
 #include "commands/defrem.h"
@@ -27,13 +23,11 @@
 #include "foreign/foreign.h"
 #include "miscadmin.h"
 #include "utils/fmgroids.h"
-#include "utils/inval.h"
-#include "utils/lsyscache.h"
-#include "utils/syscache.h"
 
 #include "base/statement/functions.h"
 #include "base/statement/traits.h"
 #include "core/router/libraries.h"
+#include "router/backend/receipt/foreign.h"
 #include "server/executor.h"
 #include "server/hooks.h"
 
@@ -42,10 +36,6 @@ static fmgr_hook_type next_call;
 static void (*await_router) (void);
 
 static bool recorded = false;	/* in the current transaction */
-
-/* Does the database have any foreign table?  Most have none, and then queries need no check. */
-static bool foreign_tables_known = false;
-static bool foreign_tables = false;
 
 static bool
 has_durable_receipts(void)
@@ -161,53 +151,12 @@ on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 
 /* ---- foreign tables ---- */
 
-static void
-forget_foreign_tables(Datum arg, QdbCacheId cache, uint32 hash)
-{
-	foreign_tables_known = false;
-}
-
 static bool
-has_foreign_tables(void)
+names_foreign_table(const RangeVar *name, bool (*reaches) (Oid table))
 {
-	while (!foreign_tables_known)
-	{
-		Relation	catalog = table_open(ForeignTableRelationId, AccessShareLock);
-		SysScanDesc scan;
+	Oid			relation = RangeVarGetRelid(name, NoLock, true);
 
-		/*
-		 * An invalidation during the scan causes another scan.  After an
-		 * error, "true" is the safe answer.
-		 */
-		foreign_tables_known = foreign_tables = true;
-		scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
-		foreign_tables = HeapTupleIsValid(systable_getnext(scan));
-		systable_endscan(scan);
-		table_close(catalog, AccessShareLock);
-	}
-	return foreign_tables;
-}
-
-/* Checks all partitions, because the target partition of a row is not known in advance. */
-static bool
-includes_foreign_table(Oid relation)
-{
-	ListCell   *cell;
-
-	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
-	{
-		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_FOREIGN_TABLE)
-			return true;
-	}
-	return false;
-}
-
-static bool
-names_foreign_table(const RangeVar *name)
-{
-	Oid			relation = has_foreign_tables() ? RangeVarGetRelid(name, NoLock, true) : InvalidOid;
-
-	return OidIsValid(relation) && includes_foreign_table(relation);
+	return OidIsValid(relation) && reaches(relation);
 }
 
 /* file_fdw runs the command in this option for each scan. */
@@ -224,21 +173,23 @@ runs_program(Oid relation)
 	return false;
 }
 
-/* Called before the executor starts. */
+/* Called before the executor starts.  The plan lists the children by inheritance that it writes. */
 void
 qdb_check_query_effects(const PlannedStmt *plan)
 {
 	ListCell   *cell;
 
-	if (recorded || plan->relationOids == NIL || !has_foreign_tables())
+	if (recorded)
 		return;
 	foreach(cell, plan->rtable)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
-		bool		written = qdb_writes_relation(plan, foreach_current_index(cell) + 1);
 
-		if (entry->rtekind == RTE_RELATION &&
-			(written ? includes_foreign_table(entry->relid) : entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid)))
+		if (entry->rtekind != RTE_RELATION ||
+			(entry->relkind != RELKIND_FOREIGN_TABLE && entry->relkind != RELKIND_PARTITIONED_TABLE))
+			continue;
+		if (qdb_writes_relation(plan, foreach_current_index(cell) + 1) ? qdb_routes_to_foreign_table(entry->relid) :
+			entry->relkind == RELKIND_FOREIGN_TABLE && runs_program(entry->relid))
 			qdb_record_effect();
 	}
 }
@@ -251,12 +202,13 @@ writes_foreign_table(const Node *node)
 	ListCell   *cell;
 
 	if (IsA(node, CopyStmt))
-		return ((const CopyStmt *) node)->is_from && names_foreign_table(((const CopyStmt *) node)->relation);
+		return ((const CopyStmt *) node)->is_from &&
+			names_foreign_table(((const CopyStmt *) node)->relation, qdb_routes_to_foreign_table);
 	if (!IsA(node, TruncateStmt))
 		return false;
 	foreach(cell, ((const TruncateStmt *) node)->relations)
 	{
-		if (names_foreign_table(lfirst(cell)))
+		if (names_foreign_table(lfirst(cell), qdb_includes_foreign_table))
 			return true;
 	}
 	return false;
@@ -288,5 +240,5 @@ qdb_watch_effects(void (*confirm) (void))
 	await_router = confirm;
 	qdb_wrap_function_lookup(QDB_LAYER_ROUTED_SESSION, needs_call, &next_needs_call);
 	qdb_wrap_function_call(QDB_LAYER_ROUTED_SESSION, on_call, &next_call);
-	CacheRegisterSyscacheCallback(FOREIGNTABLEREL, forget_foreign_tables, (Datum) 0);
+	qdb_watch_foreign_tables();
 }

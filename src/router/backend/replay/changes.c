@@ -73,6 +73,23 @@ typedef struct OwnRow
 #define SH_DEFINE
 #include "lib/simplehash.h"
 
+typedef struct TableLock
+{
+	uint32		hash;			/* of the table and the mode */
+	char		status;
+} TableLock;
+
+#define SH_PREFIX				table_locks
+#define SH_ELEMENT_TYPE			TableLock
+#define SH_KEY_TYPE				uint32
+#define SH_KEY					hash
+#define SH_HASH_KEY(tb, key)	(key)
+#define SH_EQUAL(tb, a, b)		((a) == (b))
+#define SH_SCOPE				static inline
+#define SH_DECLARE
+#define SH_DEFINE
+#include "lib/simplehash.h"
+
 typedef struct Observer
 {
 	TableAmRoutine routine;		/* must be first */
@@ -91,7 +108,7 @@ static uint64 digest = 0;
 static uint32 nrows = 0;
 static const char *incomplete = NULL;	/* why changes are missing */
 static own_rows_hash *own_rows = NULL;
-static List *tables_read = NIL;
+static table_locks_hash *tables_read = NULL;
 static uint64 tables_digest = 0;
 
 /*
@@ -440,21 +457,22 @@ qdb_stop_observing(int outer)
 void
 qdb_digest_table_locks(const PlannedStmt *plan)
 {
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	ListCell   *cell;
 
 	foreach(cell, plan->rtable)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
 		uint32		lock = hash_combine(hash_bytes_uint32(entry->relid), entry->rellockmode);
+		bool		found;
 
-		if (entry->rtekind == RTE_RELATION && !list_member_int(tables_read, lock))
-		{
-			tables_read = lappend_int(tables_read, lock);
+		if (entry->rtekind != RTE_RELATION)
+			continue;
+		if (tables_read == NULL)
+			tables_read = table_locks_create(TopTransactionContext, 8, NULL);
+		(void) table_locks_insert(tables_read, lock, &found);
+		if (!found)
 			tables_digest += hash_bytes_uint32_extended(lock, 0);
-		}
 	}
-	MemoryContextSwitchTo(context);
 }
 
 /* A notification waits in the backend's memory until the commit.  Either argument can be NULL. */
@@ -484,7 +502,7 @@ qdb_reset_changes(void)
 	incomplete = NULL;
 	retrying = false;
 	own_rows = NULL;
-	tables_read = NIL;
+	tables_read = NULL;
 }
 
 static void

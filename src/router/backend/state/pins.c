@@ -18,7 +18,6 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
-#include "catalog/pg_inherits.h"
 #include "catalog/pg_namespace.h"
 #include "executor/executor.h"
 #include "libpq/libpq.h"
@@ -28,6 +27,7 @@
 #include "server/slots.h"
 #include "storage/lmgr.h"
 #include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/tuplestore.h"
@@ -148,18 +148,14 @@ qdb_holds_lock(Oid relation, LOCKMODE mode, bool or_stronger)
 	return CheckRelationLockedByMe(&data, mode, or_stronger);
 }
 
-/*
- * A plan does not list a sequence whose name is computed at run time, or that of an identity column.
- * Every use of a sequence takes a RowExclusiveLock until the end of the transaction, so check the locks.
- */
 static void
-note_locked_sequences(void)
+note_locked_relations(LOCKMODE mode)
 {
 	ListCell   *cell;
 
 	foreach(cell, qdb_list_locked_relations())
 	{
-		if (qdb_holds_lock(lfirst_oid(cell), RowExclusiveLock, false))
+		if (qdb_holds_lock(lfirst_oid(cell), mode, false))
 			note_if_unlogged(lfirst_oid(cell));
 	}
 }
@@ -175,8 +171,13 @@ qdb_pin_before_commit(void)
 {
 	if ((MyXactFlags & XACT_FLAGS_ACCESSEDTEMPNAMESPACE) != 0)
 		pins |= QDB_PIN_TEMPORARY;
+
+	/*
+	 * A plan does not list a sequence whose name is computed at run time, or that of an identity column.
+	 * Every use of a sequence takes a RowExclusiveLock until the end of the transaction, so check the locks.
+	 */
 	if (may_use_sequence)
-		note_locked_sequences();
+		note_locked_relations(RowExclusiveLock);
 	may_use_sequence = false;
 }
 
@@ -219,19 +220,18 @@ qdb_pin_new_relation(Oid oid)
 	RelationClose(relation);
 }
 
+/* COPY has locked the partitions that it has used, and ignores other children. */
 static void
 pin_copy(const CopyStmt *copy)
 {
 	Oid			relation = copy->relation != NULL ? RangeVarGetRelid(copy->relation, NoLock, true) : InvalidOid;
-	ListCell   *cell;
 
 	if (!OidIsValid(relation))
 		return;
 	may_use_sequence |= copy->is_from;
-	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
-	{
-		note_if_unlogged(lfirst_oid(cell));
-	}
+	note_if_unlogged(relation);
+	if (get_rel_relkind(relation) == RELKIND_PARTITIONED_TABLE)
+		note_locked_relations(copy->is_from ? RowExclusiveLock : AccessShareLock);
 }
 
 /* Called after a utility command; see qdb_track_utility. */

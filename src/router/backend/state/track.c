@@ -130,7 +130,9 @@ qdb_track_utility(CommandTag tag, const PlannedStmt *pstmt, const char *text)
 	if (tag == CMDTAG_DISCARD_ALL)
 		qdb_forget_unlogged_use();
 	qdb_pin_utility(tag, pstmt);
-	may_have_changed = true;
+
+	/* Like INSERT, COPY changes settings only through functions, which have their own hooks. */
+	may_have_changed |= tag != CMDTAG_COPY;
 }
 
 /* Called after a Close message. */
