@@ -15,7 +15,9 @@
 
 #include <arpa/inet.h>
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
 #include "catalog/pg_auth_members.h"
 #include "catalog/pg_collation.h"
 #include "common/hashfn.h"
@@ -27,8 +29,8 @@
 #include "storage/procarray.h"
 #include "storage/shmem.h"
 #include "utils/acl.h"
-#include "utils/catcache.h"
-#include "utils/syscache.h"
+#include "utils/fmgroids.h"
+#include "utils/relcache.h"
 
 #define MAX_ROLES		16
 
@@ -79,6 +81,24 @@ hash_name(const char *name)
 	return hash_bytes((const unsigned char *) name, strlen(name));
 }
 
+/* A role can have thousands of groups, all of which the system cache would load. */
+static List *
+append_groups(List *roles, Oid role)
+{
+	Relation	catalog = table_open(AuthMemRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	row;
+
+	ScanKeyInit(&key, Anum_pg_auth_members_member, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(role));
+	scan = systable_beginscan(catalog, AuthMemMemRoleIndexId, criticalSharedRelcachesBuilt, NULL, 1, &key);
+	while (list_length(roles) <= MAX_ROLES && HeapTupleIsValid(row = systable_getnext(scan)))
+		roles = list_append_unique_oid(roles, ((Form_pg_auth_members) GETSTRUCT(row))->roleid);
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return roles;
+}
+
 static void
 note_roles(Login *login)
 {
@@ -89,12 +109,10 @@ note_roles(Login *login)
 	{
 		Oid			role = list_nth_oid(roles, i);
 		const char *name = GetUserNameFromId(role, true);
-		CatCList   *groups = SearchSysCacheList1(AUTHMEMMEMROLE, ObjectIdGetDatum(role));
 
 		login->roles[i] = name != NULL ? hash_name(name) : 0;
-		for (int k = 0; k < groups->n_members; k++)
-			roles = list_append_unique_oid(roles, ((Form_pg_auth_members) GETSTRUCT(&groups->members[k]->tuple))->roleid);
-		ReleaseSysCacheList(groups);
+		if (list_length(roles) <= MAX_ROLES)
+			roles = append_groups(roles, role);
 	}
 	login->nroles = list_length(roles);
 	list_free(roles);
