@@ -9,6 +9,7 @@
  */
 #include "server/session/placeholders.h"
 
+#include "access/xact.h"
 #include "server/session/tables.h"
 #include "utils/memutils.h"
 
@@ -17,6 +18,9 @@
 static int	nfillers = 0;
 
 #if PG_VERSION_NUM >= 160000
+
+/* Its header is not installed. */
+extern int	guc_name_compare(const char *namea, const char *nameb);
 
 typedef struct TableEntry
 {
@@ -44,22 +48,55 @@ qdb_count_settings(void)
 	return hash_get_num_entries(get_table());
 }
 
-bool
-qdb_any_changed_setting(bool (*test) (const struct config_generic *setting))
+static int
+compare_names(const ListCell *a, const ListCell *b)
+{
+	return guc_name_compare(((struct config_generic *) lfirst(a))->name, ((struct config_generic *) lfirst(b))->name);
+}
+
+static List *
+scan_table(void)
 {
 	HASH_SEQ_STATUS scan;
 	const TableEntry *entry;
+	List	   *changed = NIL;
 
 	hash_seq_init(&scan, get_table());
 	while ((entry = hash_seq_search(&scan)) != NULL)
 	{
-		if (entry->setting->stack != NULL && test(entry->setting))
-		{
-			hash_seq_term(&scan);
-			return true;
-		}
+		if (entry->setting->stack != NULL)
+			changed = lappend(changed, entry->setting);
 	}
-	return false;
+	return changed;
+}
+
+/*
+ * PostgreSQL has a private list of the changed settings, and inserts at its head.  So a setting that is assigned its
+ * own value for a moment, as by the SET clause of a function, leads to all the others.
+ */
+static List *
+follow_marker(const struct config_generic *marker)
+{
+	int			level = NewGUCNestLevel();
+	List	   *changed = NIL;
+
+	(void) set_config_option(marker->name, GetConfigOption(marker->name, false, false), PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_SAVE, true, ERROR, false);
+	for (slist_node *link = marker->stack_link.next; link != NULL; link = link->next)
+		changed = lappend(changed, slist_container(struct config_generic, stack_link, link));
+	AtEOXact_GUC(true, level);
+	Assert(list_length(changed) == list_length(scan_table()));
+	return changed;
+}
+
+List *
+qdb_list_changed_settings(void)
+{
+	const struct config_generic *marker = qdb_find_setting("debug_pretty_print");
+	List	   *changed = IsTransactionState() && marker->stack == NULL ? follow_marker(marker) : scan_table();
+
+	list_sort(changed, compare_names);
+	return changed;
 }
 
 static void
@@ -78,18 +115,19 @@ qdb_count_settings(void)
 	return GetNumConfigOptions();
 }
 
-bool
-qdb_any_changed_setting(bool (*test) (const struct config_generic *setting))
+List *
+qdb_list_changed_settings(void)
 {
 	int			n;
 	struct config_generic **all = qdb_list_settings(&n);
+	List	   *changed = NIL;
 
 	for (int i = 0; i < n; i++)
 	{
-		if (all[i]->stack != NULL && test(all[i]))
-			return true;
+		if (all[i]->stack != NULL)
+			changed = lappend(changed, all[i]);
 	}
-	return false;
+	return changed;
 }
 
 /* The length of the array is private.  So its last place gets a filler, which cannot be set and sorts last. */
@@ -112,6 +150,18 @@ remove_from_table(struct config_generic *setting)
 }
 
 #endif
+
+bool
+qdb_any_changed_setting(bool (*test) (const struct config_generic *setting))
+{
+	List	   *changed = qdb_list_changed_settings();
+	bool		found = false;
+
+	for (int i = 0; i < list_length(changed) && !found; i++)
+		found = test(list_nth(changed, i));
+	list_free(changed);
+	return found;
+}
 
 void
 qdb_remove_placeholder(struct config_generic *setting)

@@ -16,6 +16,9 @@ extern int	qdb_count_settings(void);
 /* Is the test true for a setting that the current transaction has changed? */
 extern bool qdb_any_changed_setting(bool (*test) (const struct config_generic *setting));
 
+/* All of those settings, in the order of qdb_list_settings(). */
+extern List *qdb_list_changed_settings(void);
+
 /* Makes a placeholder undefined again.  It must have been reset, and no transaction may have changed it. */
 extern void qdb_remove_placeholder(struct config_generic *setting);
 

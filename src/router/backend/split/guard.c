@@ -16,6 +16,7 @@
 
 #include "core/router/replica_functions.h"
 #include "router/backend/state/defaults.h"
+#include "server/session/placeholders.h"
 
 #define MAX_NAMES	1000
 
@@ -25,6 +26,7 @@ static List *names = NIL;		/* that have been admitted */
 
 /* As of the last renewal. */
 static int	nown_settings = 0;	/* custom ones that the primary lacks */
+static int	nsettings = 0;		/* all, when those were counted */
 static Size libraries_size = 0;
 static bool was_superuser = false;
 
@@ -121,6 +123,7 @@ count_own_settings(void)
 	struct config_generic **all = qdb_list_settings(&n);
 	int			count = 0;
 
+	nsettings = qdb_count_settings();
 	for (int i = 0; i < n; i++)
 		count += qdb_is_custom_name(all[i]->name) && !qdb_primary_has_custom(all[i]);
 	return count;
@@ -162,7 +165,7 @@ qdb_has_defined_settings(void)
 	int			nbefore = nown_settings;
 	bool		has_loaded = qdb_has_loaded_library();
 
-	if (has_loaded || qdb_may_have_changed_settings())
+	if (has_loaded || (qdb_may_have_changed_settings() && nsettings != qdb_count_settings()))
 		nown_settings = count_own_settings();
 	if (nown_settings == nbefore && !has_loaded)
 		return false;

@@ -12,6 +12,7 @@
 #include "router/backend/split/guard.h"
 
 #include "miscadmin.h"
+#include "server/session/placeholders.h"
 #include "server/session/state.h"
 
 #include "base/router/pool.h"
@@ -44,16 +45,16 @@ qdb_is_allowed_set(const Node *statement)
 void
 qdb_check_committed_settings(void)
 {
-	int			n;
-	struct config_generic **all;
+	ListCell   *cell;
 
 	if (qdb_in_router_work || !qdb_may_have_changed_settings())
 		return;
-	all = qdb_list_settings(&n);
-	for (int i = 0; i < n; i++)
+	foreach(cell, qdb_list_changed_settings())
 	{
-		if (is_changed(all[i]) && !is_allowed_change(all[i]))
-			qdb_decline("a change of the setting", all[i]->name);
+		struct config_generic *setting = lfirst(cell);
+
+		if (is_changed(setting) && !is_allowed_change(setting))
+			qdb_decline("a change of the setting", setting->name);
 	}
 }
 
@@ -68,24 +69,23 @@ bool
 qdb_pack_locals(QdbBytes *locals)
 {
 	StringInfoData packed;
-	int			n;
-	struct config_generic **all;
+	ListCell   *cell;
 
 	if (!qdb_may_have_changed_settings())
 		return true;
 	initStringInfo(&packed);
-	all = qdb_list_settings(&n);
-	for (int i = 0; i < n; i++)
+	foreach(cell, qdb_list_changed_settings())
 	{
+		struct config_generic *setting = lfirst(cell);
 		const char *value;
 
-		if (!is_changed(all[i]))
+		if (!is_changed(setting))
 			continue;
-		if (!is_allowed_change(all[i]) || (all[i]->flags & GUC_REPORT) != 0 || qdb_has_changed_superuser())
+		if (!is_allowed_change(setting) || (setting->flags & GUC_REPORT) != 0 || qdb_has_changed_superuser())
 			return false;
-		value = qdb_setting_text(all[i], NULL);
-		appendStringInfo(&packed, "%s%c%s%c%d %u %u%c", all[i]->name, 0, value != NULL ? value : "", 0,
-						 all[i]->scontext, all[i]->srole, named_role(all[i]), 0);
+		value = qdb_setting_text(setting, NULL);
+		appendStringInfo(&packed, "%s%c%s%c%d %u %u%c", setting->name, 0, value != NULL ? value : "", 0,
+						 setting->scontext, setting->srole, named_role(setting), 0);
 	}
 	*locals = (QdbBytes) {(const uint8 *) packed.data, packed.len};
 	return packed.len <= MAX_LOCALS_BYTES;

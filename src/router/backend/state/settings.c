@@ -23,6 +23,7 @@
 #include "catalog/pg_authid.h"
 #include "common/hashfn.h"
 #include "libpq/pqformat.h"
+#include "server/session/placeholders.h"
 #include "server/session/state.h"
 #include "server/settings.h"
 #include "utils/memutils.h"
@@ -186,25 +187,27 @@ is_split_mode(const struct config_generic *setting)
 uint64
 qdb_hash_changed_settings(void)
 {
-	int			n;
-	struct config_generic **all = qdb_list_settings(&n);
+	List	   *changed = qdb_list_changed_settings();
 	uint64		hash = 0;
+	ListCell   *cell;
 
-	for (int i = 0; i < n; i++)
+	foreach(cell, changed)
 	{
-		if (is_split_mode(all[i]))
+		struct config_generic *setting = lfirst(cell);
+
+		if (is_split_mode(setting))
 			continue;
-		if (all[i]->stack != NULL)
-			hash = hash_text(qdb_setting_text(all[i], NULL), hash_text(all[i]->name, hash));
-		for (const GucStack *stack = all[i]->stack; stack != NULL; stack = stack->prev)
+		hash = hash_text(qdb_setting_text(setting, NULL), hash_text(setting->name, hash));
+		for (const GucStack *stack = setting->stack; stack != NULL; stack = stack->prev)
 		{
 			hash = hash_combine64(hash, (uint64) stack->nest_level << 8 | stack->state);
 			if (stack->state == GUC_SET_LOCAL)
-				hash = hash_text(qdb_setting_text(all[i], &stack->masked), hash);
+				hash = hash_text(qdb_setting_text(setting, &stack->masked), hash);
 			if (stack->prev != NULL)
-				hash = hash_text(qdb_setting_text(all[i], &stack->prior), hash);
+				hash = hash_text(qdb_setting_text(setting, &stack->prior), hash);
 		}
 	}
+	list_free(changed);
 	return hash;
 }
 
