@@ -9,16 +9,22 @@
  * grant.  Rebuilding that file would make foreign WAL count, and believing a damaged one would shorten a report (I6).
  * Each conclusion therefore needs evidence.  A node that has none does not report, and is cloned.
  *
+ * Each file has a line for every timeline that the cluster ever had, and the coordinator must not pause for long.  So
+ * the periodic check reads the files only if something has changed, and then with a pause before each ancestor.
+ *
  * Process: coordinator; postmaster.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
+
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
 #include "catalog/pg_control.h"
+#include "common/hashfn.h"
 
 #include "base/datadir/file.h"
 #include "base/datadir/history_copy.h"
@@ -29,6 +35,8 @@
 #include "failover/own_wal.h"
 
 #define CHECK_US		INT64CONST(5000000)
+#define ANCESTOR_US		INT64CONST(100000)
+#define TRUST_US		INT64CONST(3600000000)	/* a device can damage a file without a change of its times */
 
 typedef struct Check
 {
@@ -40,6 +48,16 @@ typedef struct Check
 	int			read_error;		/* errno of a failed search for evidence in WAL, or 0 */
 } Check;
 
+/* The periodic check. */
+typedef struct Sweep
+{
+	TimeLineID	next;			/* the ancestor to check next, or 0 */
+	TimeLineID	proven;			/* the timeline of Check.proven, or 0 */
+	uint64		signature;		/* of what it has begun with */
+	int64		trusted_until_us;	/* 0 unless it has ended with nothing left to do */
+} Sweep;
+
+static Sweep sweep;
 static bool restart_due = false;	/* recovery may have read a damaged file */
 static char needs_clone[QDB_REASON_SIZE];
 
@@ -258,34 +276,137 @@ save_own_history(const Check *check)
 		qdb_save_history(check->own, text);
 }
 
-static bool
-check_histories(const QdbState *state, bool with_ancestors, char *why)
+static Check
+begin_check(const QdbState *state, char *why)
 {
-	Check		check = {state, qdb_control_file()->checkPointCopy.ThisTimeLineID, own_timeline(), NULL, why};
-	const QdbGrant *grant = qdb_grant_of_timeline(state, check.own);
-	TimeLineID	oldest = check.checkpoint;
+	return (Check) {state, qdb_control_file()->checkPointCopy.ThisTimeLineID, own_timeline(), NULL, why};
+}
 
-	for (; with_ancestors && qdb_grant_has_parent(grant); grant = qdb_grant_of_timeline(state, grant->parent_timeline))
-		oldest = Min(oldest, grant->parent_timeline);
+static bool
+restore_and_check(Check *check, TimeLineID timeline)
+{
+	(void) qdb_restore_history(timeline, timeline == check->own);
+	return check_timeline(check, timeline);
+}
+
+static TimeLineID
+newest_timeline(const Check *check)
+{
+	return Max(check->own, check->state->greatest_timeline);
+}
+
+/* These are the files that the next recovery can read. */
+static bool
+check_recent(Check *check)
+{
 	needs_clone[0] = '\0';
-	for (TimeLineID timeline = Max(check.own, state->greatest_timeline); timeline >= Max(oldest, 2); timeline--)
+	for (TimeLineID timeline = newest_timeline(check); timeline >= Max(check->checkpoint, 2); timeline--)
 	{
-		(void) qdb_restore_history(timeline, timeline == check.own);
-		if (!check_timeline(&check, timeline))
+		if (!restore_and_check(check, timeline))
 			return false;
 	}
-	save_own_history(&check);
+	save_own_history(check);
 	return true;
 }
 
 bool
 qdb_check_histories(const QdbState *state, char *why)
 {
-	if (!check_histories(state, false, why))
+	Check		check = begin_check(state, why);
+
+	if (!check_recent(&check))
+	{
+		/* Otherwise no tick would notice when the fault ends. */
+		sweep = (Sweep) {0};
 		return false;
+	}
 	if (restart_due)
 		snprintf(why, QDB_REASON_SIZE, "recovery must restart after a history file was repaired");
 	return !restart_due;
+}
+
+/* ---- the periodic check ---- */
+
+static TimeLineID
+oldest_timeline(const Check *check)
+{
+	const QdbGrant *grant = qdb_grant_of_timeline(check->state, check->own);
+	TimeLineID	oldest = check->checkpoint;
+
+	for (; qdb_grant_has_parent(grant); grant = qdb_grant_of_timeline(check->state, grant->parent_timeline))
+		oldest = Min(oldest, grant->parent_timeline);
+	return Max(oldest, 2);
+}
+
+static uint64
+sign_file(const char *path, uint64 signature)
+{
+	struct stat st = {0};
+	int			error = stat(path, &st) == 0 ? 0 : errno;
+	const uint64 fields[] = {error, st.st_ino, st.st_size, st.st_ctim.tv_sec, st.st_ctim.tv_nsec};
+
+	return hash_bytes_extended((const uint8 *) fields, sizeof(fields), signature);
+}
+
+/* Covers the files, and what else the verdicts and the evidence depend on. */
+static uint64
+sign_histories(const Check *check)
+{
+	const uint64 fields[] = {check->own, check->state->epoch, qdb_shared->receiver.epoch, qdb_shared->seat.open_epoch};
+	uint64		signature = sign_file(QDB_HISTORY_COPY, hash_bytes_extended((const uint8 *) fields, sizeof(fields), 0));
+	TimeLineID	oldest = oldest_timeline(check);
+	char		path[MAXPGPATH];
+
+	for (TimeLineID timeline = newest_timeline(check); timeline >= oldest; timeline--)
+	{
+		TLHistoryFilePath(path, timeline);
+		signature = sign_file(path, signature);
+	}
+	return signature;
+}
+
+/* Evidence that is still missing can arrive without a change of any file, and a failed write must be repeated. */
+static bool
+is_conclusive(const Check *check)
+{
+	return !qdb_grant_has_parent(qdb_grant_of_timeline(check->state, check->own)) ||
+		(check->proven != NULL && qdb_saved_timeline() >= check->own);
+}
+
+static void
+advance_sweep(const Check *check, TimeLineID checked)
+{
+	sweep.proven = check->proven != NULL ? check->proven->timeline : 0;
+	sweep.next = checked > oldest_timeline(check) ? checked - 1 : 0;
+	if (sweep.next == 0 && is_conclusive(check))
+		sweep.trusted_until_us = qdb_now_us() + TRUST_US;
+}
+
+static bool
+begin_sweep(Check *check)
+{
+	uint64		signature = sign_histories(check);
+
+	if (signature == sweep.signature && qdb_now_us() < sweep.trusted_until_us)
+		return true;
+	sweep = (Sweep) {.signature = signature};
+	if (!check_recent(check))
+		return false;
+	advance_sweep(check, check->checkpoint);
+	return true;
+}
+
+static bool
+continue_sweep(Check *check)
+{
+	TimeLineID	timeline = sweep.next;
+
+	sweep.next = 0;
+	check->proven = sweep.proven != 0 ? qdb_grant_of_timeline(check->state, sweep.proven) : NULL;
+	if (!restore_and_check(check, timeline))
+		return false;
+	advance_sweep(check, timeline);
+	return true;
 }
 
 const char *
@@ -296,20 +417,28 @@ qdb_histories_tick(const QdbState *state)
 	static TimeLineID checked_granted = 0;
 	static bool was_restart_due = false;
 	static bool failed = false;
-	TimeLineID	own = own_timeline();
 	char		why[QDB_REASON_SIZE];
+	Check		check = begin_check(state, why);
 	bool		periodic = qdb_now_us() >= next_us;
+	bool		changed = check.own != checked_own || state->greatest_timeline != checked_granted ||
+		restart_due != was_restart_due;
 
-	if ((periodic || own != checked_own || state->greatest_timeline != checked_granted ||
-		 restart_due != was_restart_due) && state->ngrants > 0 && !qdb_effects.promoting())
+	if ((periodic || changed) && state->ngrants > 0 && !qdb_effects.promoting())
 	{
-		bool		ok = check_histories(state, periodic, why);
+		bool		ok;
 
+		if (changed)
+			sweep = (Sweep) {0};
+		if (sweep.next != 0)
+			ok = continue_sweep(&check);
+		else
+			ok = periodic ? begin_sweep(&check) : check_recent(&check);
+		next_us = qdb_now_us() + (sweep.next != 0 ? ANCESTOR_US : CHECK_US);
 		if (!ok && !failed)
 			ereport(LOG, (errmsg("[failover] %s", why)));
-		failed = !ok;
-		next_us = qdb_now_us() + CHECK_US;
-		checked_own = own;
+		if (sweep.next == 0)
+			failed = !ok;
+		checked_own = check.own;
 		checked_granted = state->greatest_timeline;
 		was_restart_due = restart_due;
 		if (restart_due)

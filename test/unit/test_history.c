@@ -105,6 +105,11 @@ lines_are_parsed_as_in_recovery(void)
 
 	CHECK(qdb_parse_history_line(" 7\t1/A0\treason\n", &timeline, &end, NULL) == QDB_LINE_ENTRY);
 	CHECK(timeline == 7 && end == 0x1000000A0);
+	CHECK(qdb_parse_history_line("19\tFFFFFFFF/9A\treason\n", &timeline, &end, NULL) == QDB_LINE_ENTRY);
+	CHECK(timeline == 19 && end == 0xFFFFFFFF0000009A);
+	CHECK(qdb_parse_history_line("123456789\t0x1/00000001f\treason\n", &timeline, &end, NULL) == QDB_LINE_ENTRY);
+	CHECK(timeline == 123456789 && end == 0x10000001F);
+	CHECK(qdb_parse_history_line("7\t1/\treason\n", &timeline, &end, NULL) == QDB_LINE_MALFORMED);
 	CHECK(qdb_parse_history_line(" # 7\t1/A0\n", &timeline, &end, NULL) == QDB_LINE_COMMENT);
 	CHECK(qdb_parse_history_line("", &timeline, &end, NULL) == QDB_LINE_COMMENT);
 	CHECK(qdb_parse_history_line("7\t1\n", &timeline, &end, NULL) == QDB_LINE_MALFORMED);

@@ -21,7 +21,6 @@
 #include "base/datadir/history_copy.h"
 #include "core/wal/history.h"
 
-#define COPY_FILE		QDB_DIR "/history"
 #define HEADER_LENGTH	18
 
 /* Another cluster, or an upgrade that was rolled back, can have used the same timeline number. */
@@ -40,8 +39,8 @@ qdb_save_history(TimeLineID timeline, const char *text)
 {
 	char	   *content = psprintf("%08X %08X\n%s", checksum(timeline, text, strlen(text)), timeline, text);
 
-	if (!qdb_replace_file(COPY_FILE, content, strlen(content)))
-		ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not write \"%s\": %m", COPY_FILE)));
+	if (!qdb_replace_file(QDB_HISTORY_COPY, content, strlen(content)))
+		ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not write \"%s\": %m", QDB_HISTORY_COPY)));
 	pfree(content);
 }
 
@@ -49,13 +48,13 @@ static char *
 load_copy(TimeLineID *timeline)
 {
 	size_t		length;
-	char	   *content = qdb_read_whole_file(COPY_FILE, &length);
+	char	   *content = qdb_read_whole_file(QDB_HISTORY_COPY, &length);
 	uint32		crc;
 
 	if (content == NULL)
 	{
 		if (errno != ENOENT)
-			ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not read \"%s\": %m", COPY_FILE)));
+			ereport(LOG, (errcode_for_file_access(), errmsg("[failover] could not read \"%s\": %m", QDB_HISTORY_COPY)));
 		return NULL;
 	}
 	if (length > HEADER_LENGTH && sscanf(content, "%8X %8X", &crc, timeline) == 2 &&

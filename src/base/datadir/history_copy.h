@@ -14,6 +14,8 @@
 
 #include "access/xlogdefs.h"
 
+#define QDB_HISTORY_COPY	QDB_DIR "/history"
+
 /* Stores a history that was checked against the grants. */
 extern void qdb_save_history(TimeLineID timeline, const char *text);
 

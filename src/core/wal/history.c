@@ -92,18 +92,43 @@ qdb_segment_holder(const QdbHistory *history, uint64_t position, uint32_t segmen
 
 /* ---- the text of a file ---- */
 
+/* Returns the place after the delimiter, or NULL unless one to eight digits precede that. */
+static const char *
+take_number(const char *text, uint32_t base, char delimiter, uint32_t *number)
+{
+	int			n = 0;
+
+	for (*number = 0; n < 8; n++)
+	{
+		if (text[n] >= '0' && text[n] <= '9')
+			*number = *number * base + (uint32_t) (text[n] - '0');
+		else if (base == 16 && text[n] >= 'A' && text[n] <= 'F')
+			*number = *number * base + (uint32_t) (text[n] - 'A' + 10);
+		else
+			break;
+	}
+	return n > 0 && text[n] == delimiter ? text + n + 1 : NULL;
+}
+
+/* Like recovery, this accepts whatever sscanf() does.  That is slow, so it gets only the unusual lines. */
 QdbHistoryLine
 qdb_parse_history_line(const char *line, uint32_t *timeline, uint64_t *end, int *used)
 {
 	char		first;
-	unsigned	high;
-	unsigned	low;
-	int			ignored;
+	uint32_t	high;
+	uint32_t	low;
+	int			length = 0;
+	const char *rest;
 
-	if (sscanf(line, " %c", &first) != 1 || first == '#')
+	if ((rest = take_number(line, 10, '\t', timeline)) != NULL && (rest = take_number(rest, 16, '/', &high)) != NULL &&
+		(rest = take_number(rest, 16, '\t', &low)) != NULL)
+		length = (int) (rest - 1 - line);
+	else if (strcmp(line, "\n") == 0 || sscanf(line, " %c", &first) != 1 || first == '#')
 		return QDB_LINE_COMMENT;
-	if (sscanf(line, "%u %X/%X%n", timeline, &high, &low, used != NULL ? used : &ignored) != 3)
+	else if (sscanf(line, "%u %X/%X%n", timeline, &high, &low, &length) != 3)
 		return QDB_LINE_MALFORMED;
+	if (used != NULL)
+		*used = length;
 	*end = (uint64_t) high << 32 | low;
 	return QDB_LINE_ENTRY;
 }
