@@ -28,3 +28,12 @@ qdb_read_tcp_counters(int fd, uint64_t *delivered, uint32_t *lost)
 	*lost = info.tcpi_total_retrans > info.tcpi_dsack_dups ? info.tcpi_total_retrans - info.tcpi_dsack_dups : 0;
 	return true;
 }
+
+bool
+qdb_has_sent_only_syn(int fd)
+{
+	struct tcp_info info = {0};
+	socklen_t	length = sizeof(info);
+
+	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 && info.tcpi_segs_out == 1;
+}

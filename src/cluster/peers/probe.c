@@ -5,8 +5,7 @@
  *
  * A probe succeeds when the TCP connection is established.  The other host's
  * kernel does that, so the result does not depend on how busy the server is.
- * The connection is closed without a message, which PostgreSQL logs only with
- * log_connections.
+ * The handshake is then abandoned, so that the postmaster starts no process.
  *
  * A failure counts only if the member has sent a heartbeat during the attempt.
  * A member that is down or cut off therefore gets no report about its port.
@@ -24,6 +23,7 @@
 
 #include "cluster/peers/peers.h"
 #include "net/connect.h"
+#include "net/tcp_counters.h"
 
 #define ATTEMPT_US			INT64CONST(2000000) /* includes a second SYN */
 #define REACHED_US			INT64CONST(5000000) /* pause after a success */
@@ -49,11 +49,17 @@ typedef struct Probe
 /* By the slots of the mesh. */
 static Probe probes[QDB_MAX_MEMBERS];
 
+/* A backend would log a reset, so a complete connection is closed in the usual way. */
 static void
 close_socket(Probe *probe)
 {
-	if (probe->connecting)
-		close(probe->fd);
+	const struct linger reset = {.l_onoff = 1,.l_linger = 0};
+
+	if (!probe->connecting)
+		return;
+	if (qdb_has_sent_only_syn(probe->fd))
+		(void) setsockopt(probe->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	close(probe->fd);
 	probe->connecting = false;
 }
 
@@ -66,8 +72,8 @@ end_attempt(Probe *probe, int64 pause_us)
 }
 
 /*
- * The handshake then ends with our FIN, so the server has no process that
- * waits for us.  If the option is refused, one waits until the next tick.
+ * The kernel then holds back the end of the handshake for 200 ms.  If the option
+ * is refused, the server has a process that waits for us until the next tick.
  */
 static void
 delay_acknowledgments(int fd)
