@@ -16,6 +16,7 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "miscadmin.h"
@@ -23,6 +24,8 @@
 
 #include "base/datadir/tablespaces.h"
 #include "config/config.h"
+
+#define RELIST_US	INT64CONST(2000000)
 
 static char found[256] = "none";
 
@@ -35,6 +38,22 @@ leads_inside(const char *target)
 		(getcwd(resolved, sizeof(resolved)) != NULL && path_is_prefix_of_path(resolved, target));
 }
 
+/* Two changes within one tick of the kernel's clock have the same time, so the directory is listed now and then. */
+static bool
+may_have_changed(void)
+{
+	static struct timespec changed;
+	static int64 next_us = 0;
+	struct stat st = {0};
+
+	if (stat(QDB_TABLESPACE_LINKS, &st) == 0 && memcmp(&st.st_ctim, &changed, sizeof(changed)) == 0 &&
+		qdb_now_us() < next_us)
+		return false;
+	changed = st.st_ctim;
+	next_us = qdb_now_us() + RELIST_US;
+	return true;
+}
+
 bool
 qdb_find_inner_tablespaces(void)
 {
@@ -43,6 +62,8 @@ qdb_find_inner_tablespaces(void)
 	List	   *oids = NIL;
 	char		text[sizeof(found)] = "";
 
+	if (!may_have_changed())
+		return false;
 	while (qdb_next_tablespace(&links, &space))
 	{
 		if (leads_inside(space.location))

@@ -31,7 +31,7 @@ self_restart.c:qdb_restart_server http.c:can_admit trial_server.c:check_log_file
 apply.c:do_symlink apply.c:qdb_is_unchanged apply.c:has_staged_file tablespace.c:is_usable init.c:make_identity
 origins.c:qdb_raise_for_origins check.c:qdb_find_new_programs switch.c:link_file
 databases.c:check_session_libraries certificates.c:qdb_can_sign certificates.c:load_own_certificate
-draft.c:differs_from_init_fork fetch.c:prepare_directories
+draft.c:differs_from_init_fork fetch.c:prepare_directories inner_tablespaces.c:may_have_changed
 # The file is fetched or written again.
 clone_patch.c:qdb_clone_borrow list.c:qdb_slot_file_write
 certificates.c:note_authority_key certificates.c:take_authority_key
