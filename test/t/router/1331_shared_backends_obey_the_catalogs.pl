@@ -209,6 +209,19 @@ is(
 	'a session keeps the position of its own commit'
 );
 
+# The first session keeps one of the two backends, so that the others share the second.
+$admin->sql(
+	q{CREATE TABLE widened (v varchar(3)); CREATE FUNCTION fits(p text) RETURNS text LANGUAGE plpgsql
+	AS $$DECLARE x widened.v%TYPE := p; BEGIN RETURN x; END$$}
+);
+$s[2]->sql('BEGIN');
+$s[0]->sql(q{SELECT fits('abc')}) for 1, 2;
+$s[1]->sql('BEGIN');
+$admin->sql('ALTER TABLE widened ALTER v TYPE varchar(20)');
+is($s[1]->ask(q{SELECT fits('abcdef')}), 'T D:abcdef C:SELECT 1 Z:T',
+	'a function that another session has compiled notices DDL during a transaction');
+$s[$_]->sql('ROLLBACK') for 1, 2;
+
 my $idle = QuantaSession->new($c, 1, user => 'u');
 is($idle->ask('SET idle_session_timeout = 300') . ' ' . $idle->answer, 'C:SET Z:I FATAL:57P05 closed',
 	'idle_session_timeout ends a session');

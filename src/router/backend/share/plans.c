@@ -266,6 +266,8 @@ check_use(Oid function)
 	use = find_use(function);
 	if (use->lease != qdb_lease)
 	{
+		/* A direct connection would compile it now, and its first lock on a catalog would read these. */
+		AcceptInvalidationMessages();
 		is_foreign = use->scope != last_scope || use->has_several_scopes || use->has_dynamic_records;
 		use->has_several_scopes = false;
 	}
