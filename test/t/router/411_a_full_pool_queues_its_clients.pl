@@ -69,6 +69,8 @@ is(join(' ', map { $s[$_]->sql('EXECUTE add') } 0 .. 7), '0 1 2 3 4 5 6 7', 'eac
 router_becomes('clients, released, ended', '8|8|0', 'no session has ended');
 
 my $p = $c->await_primary;
+$c->sql_becomes($p, 'SELECT count(*) BETWEEN 1 AND 2 FROM quantadb_routed_sessions', 't',
+	'the limit holds on the new primary');
 $c->sql($p, 'CREATE ROLE again');
 $s[0]->sql('SET ROLE again');
 $s[0]->sql('BEGIN');
