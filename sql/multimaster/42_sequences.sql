@@ -6,7 +6,8 @@
 -- a nextval(), setval() or RESTART beyond them.  pass_value() makes up for the usual calls of setval().
 --
 -- A "position" is a value of an ascending sequence, or the negated value of a descending one.  The functions
--- that run for every sequence every few seconds are in PL/pgSQL, which keeps their plans.
+-- that run for every sequence every few seconds are in PL/pgSQL, which keeps their plans.  They must read only the
+-- catalog rows of their sequence, even with statistics from before a migration.  OFFSET 0 leaves the planner no choice.
 
 -- Changing this function would let regions of two versions draw the same value.
 CREATE FUNCTION quantadb_mm.range_at(p numeric) RETURNS quantadb_mm.value_range
@@ -85,9 +86,10 @@ BEGIN
 	SELECT refobjid, refobjsubid FROM pg_depend
 	WHERE classid = 'pg_class'::regclass AND objid = $1 AND refclassid = classid AND deptype = 'i'
 	UNION
-	SELECT adrelid, adnum FROM pg_depend d JOIN pg_attrdef f ON f.oid = d.objid
-	WHERE classid = 'pg_attrdef'::regclass AND refclassid = 'pg_class'::regclass AND refobjid = $1
-		AND CASE refobjid WHEN $1 THEN quantadb_mm.may_shape(adrelid, refobjid) END;
+	SELECT adrelid, adnum
+	FROM (SELECT classid, objid FROM pg_depend WHERE refclassid = 'pg_class'::regclass AND refobjid = $1 OFFSET 0) d,
+		LATERAL (SELECT adrelid, adnum FROM pg_attrdef f WHERE f.oid = d.objid OFFSET 0) f
+	WHERE CASE WHEN classid = 'pg_attrdef'::regclass THEN quantadb_mm.may_shape(adrelid, $1) END;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.direct_users IS 'the columns whose identity or default names a sequence';
@@ -98,10 +100,10 @@ LANGUAGE plpgsql STABLE ROWS 2 SET search_path = pg_catalog, pg_temp
 #variable_conflict use_column
 BEGIN
 	RETURN QUERY
-	SELECT * FROM quantadb_mm.tables WHERE relation::oid IN (
-		SELECT relation FROM quantadb_mm.direct_users($1)
-		UNION
-		SELECT p.relid::oid FROM quantadb_mm.direct_users($1) u, pg_partition_tree(u.relation) p);
+	SELECT t.* FROM (
+		SELECT DISTINCT part FROM quantadb_mm.direct_users($1) u,
+			LATERAL (SELECT u.relation UNION ALL SELECT relid::oid FROM pg_partition_tree(u.relation)) p (part)) parts,
+		LATERAL (SELECT * FROM quantadb_mm.tables WHERE relation = part OFFSET 0) t;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.shared_users IS 'the shared tables that can get values of a sequence';
@@ -113,12 +115,15 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
 	SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
 	RETURN (
-	WITH columns (relation, attnum) AS (
-		SELECT * FROM quantadb_mm.direct_users($1)
+	WITH users AS MATERIALIZED (SELECT * FROM quantadb_mm.direct_users($1)),
+	columns (relation, attnum) AS (
+		SELECT * FROM users
 		UNION
 		SELECT conrelid, conkey[array_position(confkey, attnum::int2)]
-		FROM quantadb_mm.direct_users($1) JOIN pg_constraint ON confrelid = relation AND contype = 'f'
-		WHERE CASE WHEN confrelid <> relation THEN false
+		FROM users, LATERAL (SELECT classid, objid FROM pg_depend
+				WHERE (refclassid, refobjid, refobjsubid) = ('pg_class'::regclass, relation, attnum) OFFSET 0) d,
+			LATERAL (SELECT * FROM pg_constraint k WHERE k.oid = d.objid OFFSET 0) k
+		WHERE CASE WHEN classid <> 'pg_constraint'::regclass OR confrelid <> relation THEN false
 			WHEN quantadb_mm.may_shape(conrelid, $1) THEN true
 			ELSE EXISTS (SELECT FROM quantadb_mm.tables t
 				WHERE t.relation IN (SELECT quantadb_mm.leaves(conrelid))) END)
@@ -160,8 +165,11 @@ BEGIN
 		UNION ALL
 		SELECT q.seqrelid, how <> 'computed'
 		FROM pg_attrdef f CROSS JOIN quantadb_mm.sequence_use(f.adbin) how
-			LEFT JOIN (pg_depend d JOIN pg_sequence q ON q.seqrelid = d.refobjid)
-				ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid = 'pg_class'::regclass
+			LEFT JOIN LATERAL (
+				SELECT q.seqrelid
+				FROM (SELECT * FROM pg_depend WHERE classid = 'pg_attrdef'::regclass AND objid = f.oid OFFSET 0) d,
+					LATERAL (SELECT seqrelid FROM pg_sequence WHERE seqrelid = d.refobjid OFFSET 0) q
+				WHERE d.refclassid = 'pg_class'::regclass) q ON true
 		WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND how IS NOT NULL) u (sequence, plain)
 		LEFT JOIN LATERAL (
 			SELECT problem, hint FROM quantadb_mm.bounds(u.sequence) b, LATERAL (VALUES

@@ -331,6 +331,11 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET lock_timeout = '200ms
 DECLARE
 	s record;
 BEGIN
+	-- The search for next ranges costs many times more than this.
+	IF NOT EXISTS (SELECT FROM quantadb_mm.sequences, quantadb_mm.bounds(relation) b
+		WHERE 10 * (b.high - b.sign * quantadb_mm.peek_sequence(relation, b.sign * b.step)) <= b.high - b.low + 1) THEN
+		RETURN 0;
+	END IF;
 	FOR s IN SELECT * FROM quantadb_mm.get_sequences() WHERE percent_left < 10 AND has_next_range ORDER BY percent_left
 	LOOP
 		BEGIN

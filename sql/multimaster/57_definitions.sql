@@ -125,8 +125,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		WHERE classid = 'pg_class'::regclass AND relkind IN ('S', 'v', 'm') AND NOT EXISTS (
 			SELECT FROM pg_depend d
 			WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.refclassid = d.classid
-				AND d.deptype IN ('a', 'i') AND NOT EXISTS (SELECT FROM quantadb_mm.tables
-					WHERE relation::oid IN (SELECT quantadb_mm.leaves(d.refobjid)))))
+				AND d.deptype IN ('a', 'i') AND NOT EXISTS (SELECT FROM quantadb_mm.leaves(d.refobjid) leaf,
+					LATERAL (SELECT FROM quantadb_mm.tables WHERE relation = leaf OFFSET 0) t)))
 	SELECT format('privileges on schema %s', schema), quantadb_mm.access_text(nspowner, nspacl, 'n')
 	FROM pg_namespace WHERE oid = schema
 	UNION ALL
