@@ -17,6 +17,12 @@
 
 static int	nfillers = 0;
 
+static bool
+is_changed(const struct config_generic *setting)
+{
+	return setting->stack != NULL;
+}
+
 #if PG_VERSION_NUM >= 160000
 
 /* Its header is not installed. */
@@ -54,20 +60,21 @@ compare_names(const ListCell *a, const ListCell *b)
 	return guc_name_compare(((struct config_generic *) lfirst(a))->name, ((struct config_generic *) lfirst(b))->name);
 }
 
-static List *
-scan_table(void)
+List *
+qdb_select_settings(bool (*test) (const struct config_generic *setting))
 {
 	HASH_SEQ_STATUS scan;
 	const TableEntry *entry;
-	List	   *changed = NIL;
+	List	   *selected = NIL;
 
 	hash_seq_init(&scan, get_table());
 	while ((entry = hash_seq_search(&scan)) != NULL)
 	{
-		if (entry->setting->stack != NULL)
-			changed = lappend(changed, entry->setting);
+		if (test(entry->setting))
+			selected = lappend(selected, entry->setting);
 	}
-	return changed;
+	list_sort(selected, compare_names);
+	return selected;
 }
 
 /*
@@ -85,7 +92,8 @@ follow_marker(const struct config_generic *marker)
 	for (slist_node *link = marker->stack_link.next; link != NULL; link = link->next)
 		changed = lappend(changed, slist_container(struct config_generic, stack_link, link));
 	AtEOXact_GUC(true, level);
-	Assert(list_length(changed) == list_length(scan_table()));
+	Assert(list_length(changed) == list_length(qdb_select_settings(is_changed)));
+	list_sort(changed, compare_names);
 	return changed;
 }
 
@@ -93,10 +101,8 @@ List *
 qdb_list_changed_settings(void)
 {
 	const struct config_generic *marker = qdb_find_setting("debug_pretty_print");
-	List	   *changed = IsTransactionState() && marker->stack == NULL ? follow_marker(marker) : scan_table();
 
-	list_sort(changed, compare_names);
-	return changed;
+	return IsTransactionState() && marker->stack == NULL ? follow_marker(marker) : qdb_select_settings(is_changed);
 }
 
 static void
@@ -116,18 +122,24 @@ qdb_count_settings(void)
 }
 
 List *
-qdb_list_changed_settings(void)
+qdb_select_settings(bool (*test) (const struct config_generic *setting))
 {
 	int			n;
 	struct config_generic **all = qdb_list_settings(&n);
-	List	   *changed = NIL;
+	List	   *selected = NIL;
 
 	for (int i = 0; i < n; i++)
 	{
-		if (all[i]->stack != NULL)
-			changed = lappend(changed, all[i]);
+		if (test(all[i]))
+			selected = lappend(selected, all[i]);
 	}
-	return changed;
+	return selected;
+}
+
+List *
+qdb_list_changed_settings(void)
+{
+	return qdb_select_settings(is_changed);
 }
 
 /* The length of the array is private.  So its last place gets a filler, which cannot be set and sorts last. */

@@ -13,6 +13,9 @@
 /* The result changes when a placeholder is created. */
 extern int	qdb_count_settings(void);
 
+/* The settings that pass the test, in the order of qdb_list_settings(), which since 16 sorts all of them. */
+extern List *qdb_select_settings(bool (*test) (const struct config_generic *setting));
+
 /* Is the test true for a setting that the current transaction has changed? */
 extern bool qdb_any_changed_setting(bool (*test) (const struct config_generic *setting));
 

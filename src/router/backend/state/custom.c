@@ -10,6 +10,7 @@
  */
 #include "router/backend/state/custom.h"
 
+#include "server/session/placeholders.h"
 #include "utils/memutils.h"
 
 static MemoryContext context = NULL;
@@ -29,20 +30,25 @@ mark_of(const struct config_generic *setting)
 	return (setting->flags & GUC_CUSTOM_PLACEHOLDER) != 0 ? '?' : '!';
 }
 
+static bool
+is_custom(const struct config_generic *setting)
+{
+	return qdb_is_custom_name(setting->name);
+}
+
 void
 qdb_pack_custom_names(StringInfo packed)
 {
-	int			n;
-	struct config_generic **all;
+	ListCell   *cell;
 
 	if (qdb_route != QDB_ROUTE_AUTO || qdb_route_hello->epoch == 0 || qdb_caller_token != 0)
 		return;
-	all = qdb_list_settings(&n);
 	appendStringInfoChar(packed, QDB_EXTRA_CUSTOM);
-	for (int i = 0; i < n; i++)
+	foreach(cell, qdb_select_settings(is_custom))
 	{
-		if (qdb_is_custom_name(all[i]->name))
-			appendStringInfo(packed, " %c%s", mark_of(all[i]), all[i]->name);
+		const struct config_generic *setting = lfirst(cell);
+
+		appendStringInfo(packed, " %c%s", mark_of(setting), setting->name);
 	}
 	appendStringInfoChar(packed, '\n');
 }

@@ -14,7 +14,7 @@
  */
 #include "router/backend/state/defaults.h"
 
-#include "server/settings.h"
+#include "server/session/placeholders.h"
 #include "utils/builtins.h"
 
 bool		qdb_has_primary_defaults = false;
@@ -74,19 +74,18 @@ qdb_has_shared_default(const struct config_generic *setting)
 void
 qdb_pack_primary_defaults(StringInfo packed)
 {
-	int			n;
-	struct config_generic **all;
+	ListCell   *cell;
 
 	if (qdb_route != QDB_ROUTE_AUTO || qdb_route_hello->epoch == 0 || qdb_caller_token != 0)
 		return;
-	all = qdb_list_settings(&n);
-	for (int i = 0; i < n; i++)
+	foreach(cell, qdb_select_settings(qdb_has_shared_default))
 	{
-		const char *value = qdb_has_shared_default(all[i]) ? qdb_default_text(all[i], false) : NULL;
+		struct config_generic *setting = lfirst(cell);
+		const char *value = qdb_default_text(setting, false);
 
 		if (value == NULL)
 			continue;
-		appendStringInfo(packed, "%c%s ", QDB_EXTRA_DEFAULT, all[i]->name);
+		appendStringInfo(packed, "%c%s ", QDB_EXTRA_DEFAULT, setting->name);
 		enlargeStringInfo(packed, 2 * strlen(value));
 		packed->len += hex_encode(value, strlen(value), packed->data + packed->len);
 		appendStringInfoChar(packed, '\n');

@@ -133,6 +133,12 @@ pack_one(StringInfo packed, struct config_generic *setting, bool names_role)
 	appendStringInfoChar(packed, 0);
 }
 
+static bool
+may_be_packed(const struct config_generic *setting)
+{
+	return setting->source == PGC_S_SESSION || setting->stack != NULL || preserves_default(setting);
+}
+
 /*
  * Serializes the settings as they will be after the current transaction.  Call this between
  * transactions or just before a commit.
@@ -140,19 +146,22 @@ pack_one(StringInfo packed, struct config_generic *setting, bool names_role)
 void
 qdb_pack_settings(StringInfo packed)
 {
-	int			n;
-	struct config_generic **all = qdb_list_settings(&n);
+	List	   *settings = qdb_select_settings(may_be_packed);
+	ListCell   *cell;
 
-	for (int i = 0; i < n; i++)
+	foreach(cell, settings)
 	{
-		if (preserves_default(all[i]))
-			pack_default(packed, all[i]);
+		if (preserves_default(lfirst(cell)))
+			pack_default(packed, lfirst(cell));
 	}
-	for (int i = 0; i < n; i++)
+	foreach(cell, settings)
 	{
-		if ((all[i]->flags & GUC_NO_RESET_ALL) == 0)
-			pack_one(packed, all[i], false);
+		struct config_generic *setting = lfirst(cell);
+
+		if ((setting->flags & GUC_NO_RESET_ALL) == 0)
+			pack_one(packed, setting, false);
 	}
+	list_free(settings);
 	for (int i = 0; i < lengthof(identities); i++)
 		pack_one(packed, qdb_find_setting(identities[i]), true);
 	if (OidIsValid(qdb_default_role()))
