@@ -19,7 +19,7 @@ $c->sql(1, qq{CREATE EXTENSION dblink; CREATE EXTENSION postgres_fdw; CREATE EXT
 	CREATE USER MAPPING FOR postgres SERVER other; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
 	CREATE TABLE parts (x int) PARTITION BY LIST (x); CREATE FOREIGN TABLE written PARTITION OF parts DEFAULT SERVER other;
 	CREATE TABLE grown (x int) PARTITION BY RANGE (x); CREATE TABLE first PARTITION OF grown FOR VALUES FROM (0) TO (5);
-	CREATE TABLE later PARTITION OF grown DEFAULT PARTITION BY LIST (x);
+	CREATE TABLE later PARTITION OF grown DEFAULT PARTITION BY LIST (x); INSERT INTO grown VALUES (3);
 	CREATE TABLE local (x int) PARTITION BY LIST (x); CREATE TABLE rest PARTITION OF local DEFAULT;
 	CREATE TABLE parent (x int);
 	CREATE FOREIGN TABLE heir () INHERITS (parent) SERVER other OPTIONS (table_name 'written');
@@ -72,6 +72,7 @@ my @cases = (
 	[ 'a foreign partition', 'BEGIN; INSERT INTO parts VALUES (2)', 'SELECT stall()', $unknown ],
 	[ 'a foreign partition that another session has added', 'BEGIN; INSERT INTO grown VALUES (1)',
 		block('INSERT INTO grown VALUES (5)'), $unknown ],
+	[ 'a row that moves to a foreign partition', '', block('UPDATE grown SET x = 5 WHERE x = 3'), $unknown ],
 	[ 'a foreign child', '', block('DELETE FROM parent WHERE x = 0'), $unknown ],
 	[ 'local partitions', 'INSERT INTO local VALUES (1)', block('INSERT INTO local VALUES (1)'), $resent ],
 	[ 'a logical message', '', block(q{PERFORM pg_logical_emit_message(false, 'a', 'b')}), $unknown ],
