@@ -46,6 +46,9 @@
 static HTAB *sound_tables = NULL;
 static HTAB *sound_collations = NULL;
 
+/* Some of sound_tables, by OID modulo the size.  A search of the hash table takes 170 instructions. */
+static Oid	recent_tables[16];
+
 /* A check does not count if this changes meanwhile. */
 static uint64 invalidations = 0;
 
@@ -64,6 +67,7 @@ static void
 forget_table(Datum arg, Oid table)
 {
 	invalidations++;
+	memset(recent_tables, 0, sizeof(recent_tables));
 	if (OidIsValid(table))
 		(void) hash_search(sound_tables, &table, HASH_REMOVE, NULL);
 	else
@@ -190,7 +194,7 @@ check_indexes(Oid table)
 }
 
 /* A plan does not name the partitions that it has pruned, or to which it routes rows. */
-static void
+static pg_noinline void
 check_table(Oid table)
 {
 	uint64		before = invalidations;
@@ -199,7 +203,10 @@ check_table(Oid table)
 	if (sound_tables == NULL)
 		create_sets();
 	if (hash_search(sound_tables, &table, HASH_FIND, NULL) != NULL)
+	{
+		recent_tables[table % lengthof(recent_tables)] = table;
 		return;
+	}
 	if (get_rel_relkind(table) != RELKIND_PARTITIONED_TABLE)
 		check_indexes(table);
 	else
@@ -225,7 +232,8 @@ qdb_check_collations_of_query(const PlannedStmt *plan)
 	{
 		const RangeTblEntry *entry = lfirst(cell);
 
-		if (entry->rtekind == RTE_RELATION && entry->relid >= FirstNormalObjectId)
+		if (entry->rtekind == RTE_RELATION && entry->relid >= FirstNormalObjectId &&
+			recent_tables[entry->relid % lengthof(recent_tables)] != entry->relid)
 			check_table(entry->relid);
 	}
 }

@@ -168,16 +168,13 @@ find_carrier(const PlannedStmt *plan)
 	return NULL;
 }
 
-static PlannedStmt *
-plan_query(QDB_PLANNER_PARAMS)
+static pg_noinline PlannedStmt *
+plan_on_standby(QDB_PLANNER_PARAMS)
 {
 	Planning	own = {.context = CurrentMemoryContext};
 	Query	   *copy;
 	PlannedStmt *plan;
 	RangeTblEntry *carrier;
-
-	if (!began_on_standby(ActiveSnapshotSet() ? GetActiveSnapshot() : InvalidSnapshot))
-		return next_planner(QDB_PLANNER_ARGS);
 
 	/*
 	 * A transaction that has already locked a table could otherwise open an
@@ -190,6 +187,14 @@ plan_query(QDB_PLANNER_PARAMS)
 		carrier->values_lists = list_make5(copy, makeInteger(options), own.indexes, makeInteger(InvalidTransactionId),
 										   makeInteger(0));
 	return plan;
+}
+
+static PlannedStmt *
+plan_query(QDB_PLANNER_PARAMS)
+{
+	if (began_on_standby(ActiveSnapshotSet() ? GetActiveSnapshot() : InvalidSnapshot))
+		return plan_on_standby(QDB_PLANNER_ARGS);
+	return next_planner(QDB_PLANNER_ARGS);
 }
 
 void

@@ -249,6 +249,8 @@ may_lock_unannounced(const BackgroundWorker *worker)
 static void
 on_transaction(XactEvent event, void *arg)
 {
+	if (MyBgworkerEntry == NULL)
+		qdb_remove_transaction_callback(QDB_LAYER_RECALL);
 	if (event != XACT_EVENT_PRE_COMMIT || MyBgworkerEntry == NULL || is_counted_worker || announcements == NULL ||
 		!OidIsValid(MyDatabaseId) || proc_exit_inprogress || !may_lock_unannounced(MyBgworkerEntry))
 		return;
