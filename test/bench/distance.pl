@@ -26,9 +26,7 @@ my %settings = (
 
 my $net = QuantaNet->new(3);
 my $c = QuantaCluster->new_cluster(n => 3, quick => 1, net => $net);
-my $relay = "$c->{dir}/relay";
-(my $source = $INC{'QuantaCluster.pm'}) =~ s/lib\/QuantaCluster\.pm$/chaos\/relay.c/;
-QuantaCluster::run_ok('gcc', '-O2', '-o', $relay, $source);
+my $relay = QuantaNet::build_relay($c->{dir});
 my %default = map { split /\|/ } split /\n/, $c->sql($c->primary, "SELECT name, value FROM quantadb_settings WHERE name ~ '^(lease|failover|open)_'");
 
 sub ms { return [ map { 1000 * ($_->[2] - $_->[1]) } @_ ] }

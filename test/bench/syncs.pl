@@ -9,7 +9,6 @@
 # QUANTADB_BENCH_OFF      if 1, also measure with quantadb.send_unflushed = off
 use strict;
 use warnings;
-use FindBin;
 use List::Util qw(pairs);
 use QuantaCluster;
 use QuantaCommits;
@@ -37,10 +36,8 @@ sub rate
 
 for my $delay (@delays)
 {
-	my $library = QuantaCluster->new(n => 1)->{dir} . '/slow_sync.so';
-	QuantaCluster::run_ok('cc', '-O2', '-shared', '-fPIC', '-o', $library, "$FindBin::Bin/../lib/c/slow_sync.c", '-ldl');
 	# Preload the library even for a delay of 0, so that its overhead is the same in all runs.
-	local @ENV{qw(LD_PRELOAD QDB_SYNC_US)} = ($library, 1000 * $delay);
+	local %ENV = (%ENV, QuantaCommits::slow_syncs(1000 * $delay));
 
 	my ($ours, $stock) = (QuantaCommits->quantadb, QuantaCommits->stock(ssl => 1));
 	my @sides = (
@@ -60,9 +57,6 @@ for my $delay (@delays)
 			'>=', $least_over_quorum{$clients}, ratios(@$rates{qw(ours quorum)}))
 		  if $delay == 2 && $least_over_quorum{$clients};
 	}
-	for my $c (map { $_->{cluster} } $ours, $stock)
-	{
-		$c->kill_all($_) for $c->all;
-	}
+	$_->stop for $ours, $stock;
 }
 done_testing();

@@ -8,7 +8,7 @@
  * packets that are routed into it and delivers them to the device of the
  * address that they are for, after DELAY plus a random part of JITTER (so later
  * ones overtake earlier ones), or never.  Says "ready" when the devices are
- * there; with its end they and their routes are gone.
+ * there; with its end they and their routes are gone.  DELAY can be a fraction.
  *
  * The kernel's netem does the same and is not in every kernel.
  */
@@ -157,7 +157,7 @@ main(int argc, char **argv)
 	if (argc < 6 || argc - 5 > MAX_NODES)
 		return 2;
 	srand(atoi(argv[1]));
-	delay_us = atoi(argv[2]) * INT64_C(1000);
+	delay_us = atof(argv[2]) * 1000;
 	jitter_us = atoi(argv[3]) * INT64_C(1000);
 	loss = atoi(argv[4]);
 	for (int i = 5; i < argc; i++)
@@ -175,7 +175,8 @@ main(int argc, char **argv)
 	fflush(stdout);
 	for (;;)
 	{
-		int			wait = -1;
+		int64_t		wait_us;
+		struct timespec wait;
 
 		while (packets > 0 && heap[0]->at_us <= now_us())
 		{
@@ -186,9 +187,9 @@ main(int argc, char **argv)
 				usleep(0);
 			free(packet);
 		}
-		if (packets > 0)
-			wait = (heap[0]->at_us - now_us()) / 1000 + 1;
-		if (poll(fds, nodes, wait) > 0)
+		wait_us = packets > 0 ? heap[0]->at_us - now_us() : 0;
+		wait = (struct timespec) {wait_us > 0 ? wait_us / 1000000 : 0, wait_us > 0 ? wait_us % 1000000 * 1000 : 0};
+		if (ppoll(fds, nodes, packets > 0 ? &wait : NULL, NULL) > 0)
 		{
 			for (int i = 0; i < nodes; i++)
 			{

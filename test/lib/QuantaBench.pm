@@ -57,7 +57,8 @@ sub stock_cluster
 {
 	my (%args) = @_;
 	my $n = $args{n} || 3;
-	my $c = QuantaCluster->new(n => $n, conf => "max_wal_senders = 32\nwal_keep_size = 1GB\nwal_log_hints = on\n" . ($args{conf} || ''));
+	my $c = QuantaCluster->new(n => $n, net => $args{net},
+		conf => "max_wal_senders = 32\nwal_keep_size = 1GB\nwal_log_hints = on\n" . ($args{conf} || ''));
 	if ($args{ssl})
 	{
 		QuantaCluster::run_ok('openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1',
@@ -69,7 +70,8 @@ sub stock_cluster
 	for my $i (2 .. $n)
 	{
 		QuantaCluster::run_ok(@{$c->node($i)->{enter}}, "$bindir/pg_basebackup", '-d',
-			'host=127.0.0.1 port=' . $c->node(1)->{sql} . ' user=postgres' . ($args{ssl} ? ' sslmode=require' : ''),
+			'host=' . $c->node(1)->{host} . ' port=' . $c->node(1)->{sql} . ' user=postgres'
+			  . ($args{ssl} ? ' sslmode=require' : ''),
 			'-D', $c->node($i)->{data}, '-X', 'stream', '-c', 'fast', '-R');
 		$c->write_settings($i, no_preload => 1);
 		$c->start($i);

@@ -135,6 +135,14 @@ sub heal
 	$self->inside($_, 'iptables', '-F') for 1 .. $self->{n};
 }
 
+# Compiles the program for relay() into this directory, and returns its path.
+sub build_relay
+{
+	my ($directory) = @_;
+	run('cc', '-O2', '-o', "$directory/relay", __FILE__ =~ s{QuantaNet\.pm$}{../chaos/relay.c}r);
+	return "$directory/relay";
+}
+
 # All that the nodes send each other goes through a bad network (test/chaos/relay.c), what
 # the test sends does not.  With sites => [[1, 2], [3]] only what goes from one site to another.
 # Returns a sub that ends it.
