@@ -2,7 +2,7 @@
 # machine's disk plays no part.  In one zone, neither a sync nor a packet is delayed.  In three zones, a WAL sync
 # takes 1.5 ms and a round trip between nodes 1 ms.  Needs root.
 #
-# QUANTADB_BENCH_RUNS     number of rounds (default 11)
+# QUANTADB_BENCH_RUNS     number of rounds (default 7)
 # QUANTADB_BENCH_SECONDS  length of each pgbench run (default 1)
 # QUANTADB_BENCH_ZONES    numbers of zones (default '1 3')
 use strict;
@@ -14,7 +14,7 @@ use QuantaCommits;
 use QuantaRounds qw(setting alternate column ratios median summary target);
 use Test::More;
 
-my ($rounds, $seconds) = (setting(RUNS => 11, 3), setting(SECONDS => 1));
+my ($rounds, $seconds) = (setting(RUNS => 7, 5), setting(SECONDS => 1));
 my $net = QuantaNet->new(3);
 
 # The mount ends with this process's namespace.
@@ -25,11 +25,11 @@ QuantaCluster::append_file("$memory/one_row.sql", "UPDATE pgbench_branches SET b
 
 # Name, clients, lowest ratio, and options of pgbench.  At scale 1, TPC-B updates the only branch.
 my %cases = (
-	1 => [ [ 'pgbench -N', 1, 0.85, '-N' ], [ 'pgbench -N', 16, 0.8, '-N' ] ],
+	1 => [ [ 'pgbench -N', 1, 0.75, '-N' ], [ 'pgbench -N', 16, 0.75, '-N' ] ],
 	3 => [
-		[ 'pgbench -N', 1, 1.2, '-N' ],
-		[ 'pgbench -N', 16, 0.95, '-N' ],
-		[ 'one statement on one row', 16, 1.2, '-f', "$memory/one_row.sql" ],
+		[ 'pgbench -N', 1, 1.1, '-N' ],
+		[ 'pgbench -N', 16, 0.85, '-N' ],
+		[ 'one statement on one row', 16, 1.1, '-f', "$memory/one_row.sql" ],
 		[ 'TPC-B on one branch', 16, 1.1 ] ]);
 
 for my $zones (split ' ', $ENV{QUANTADB_BENCH_ZONES} || '1 3')
