@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * measure.c
- *		Sample the replay of this standby.
+ *		Sample the replay of this standby, and unblock it if the limit requires that.
  *
  * Process: coordinator.
  *
@@ -14,8 +14,12 @@
 #include "miscadmin.h"
 #include "utils/wait_event.h"
 
+#include "cluster/election/election.h"
 #include "cluster/internal.h"
 #include "core/backlog/meter.h"
+#include "core/backlog/throttle.h"
+
+#define REPEAT_US		(60 * 1000 * 1000)
 
 /* During recovery, no auxiliary process but the startup process has one of these waits. */
 static void
@@ -40,6 +44,42 @@ note_waits(QdbReplaySample *sample)
 	}
 }
 
+/* A pause is an administrator's decision, which only an election overrules. */
+static int64
+unblock_after_us(void)
+{
+	QdbRehearsalNode nodes[QDB_MAX_MEMBERS];
+	QdbSuccessors view;
+
+	if (!qdb_co.pace.held || qdb_max_failover_ms == 0 || GetRecoveryPauseState() != RECOVERY_NOT_PAUSED)
+		return -1;
+	view = qdb_collect_successors(nodes);
+	return qdb_unblock_after_us(&view, qdb_co.self.member, qdb_max_failover_ms * INT64CONST(1000));
+}
+
+static void
+unblock_if_needed(void)
+{
+	static int64 next_report_us = 0;
+	static int64 since_us = 0;
+	static XLogRecPtr blocked_at = InvalidXLogRecPtr;
+	int64		after_us = unblock_after_us();
+
+	if (after_us < 0 || blocked_at != qdb_co.pace.replayed)
+		since_us = qdb_co.now_us;
+	blocked_at = qdb_co.pace.replayed;
+	if (after_us < 0 || qdb_co.now_us - since_us < after_us)
+		return;
+	if (qdb_co.now_us >= next_report_us)
+	{
+		next_report_us = qdb_co.now_us + REPEAT_US;
+		ereport(LOG,
+				(errmsg("[replication] canceling queries to keep a failover within quantadb.max_failover_time"),
+				 errdetail("Replay is blocked or paused on every node that could become the primary.")));
+	}
+	qdb_clear_replay();
+}
+
 void
 qdb_measure_replay_tick(void)
 {
@@ -56,4 +96,5 @@ qdb_measure_replay_tick(void)
 	sample.held = GetRecoveryPauseState() == RECOVERY_PAUSED || GetStartupBufferPinWaitBufId() >= 0;
 	note_waits(&sample);
 	qdb_co.pace = qdb_measure_pace(&meter, &sample);
+	unblock_if_needed();
 }

@@ -54,7 +54,14 @@ qdb_collect_successors(QdbRehearsalNode nodes[QDB_MAX_MEMBERS])
 		QdbRehearsalNode *node = &nodes[i];
 
 		*node = (QdbRehearsalNode) {.member = state->members[i].id,.why_not = "",.lag_us = -1};
-		if (node->member == qdb_co.self.member)
+		if (node->member == qdb_co.self.member && RecoveryInProgress())
+		{
+			node->connected = true;
+			node->why_not = qdb_co.why_not;
+			node->wal_end = qdb_co.wal_end;
+			node->pace = qdb_co.pace;
+		}
+		else if (node->member == qdb_co.self.member)
 		{
 			node->connected = true;
 			node->wal_end = GetFlushRecPtr(NULL);

@@ -23,11 +23,17 @@
 /* Beyond the limit, writers still get this fraction of what is replayed.  A large backlog is then no outage. */
 #define SHARE_DIVISOR	4
 
+/* Most conflicts end by themselves.  The best successor does not act if it is paused, so the others follow. */
+#define BEST_UNBLOCKS_US	200000
+#define OTHER_UNBLOCKS_US	3000000
+
 #define SLOW_REPLAY_US	30000000
 
 static uint64_t
-allowed_by(const QdbPace *pace, int64_t replay_us)
+allowed_by(const QdbPace *pace, const QdbState *state, int64_t limit_us)
 {
+	int64_t		left_us = limit_us - qdb_detection_us(state);
+	int64_t		replay_us = left_us > LEAST_US ? left_us : LEAST_US;
 	double		bytes = (double) pace->rate * ((double) replay_us * USED_PART - pace->stalled_ms * 1e3) / 1e6;
 
 	return pace->replayed + (uint64_t) (bytes < LEAST_BYTES ? LEAST_BYTES : bytes > MOST_BYTES ? MOST_BYTES : bytes);
@@ -61,7 +67,6 @@ QdbWriters
 qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t end, int64_t limit_us, int64_t now_us)
 {
 	QdbEstimate best = qdb_estimate_failover(view);
-	int64_t		replay_us = limit_us - qdb_detection_us(view->state);
 	uint64_t	within_limit;
 	uint64_t	progress;
 
@@ -70,7 +75,7 @@ qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t e
 		*throttle = (QdbThrottle) {0};
 		return QDB_WRITERS_UNLIMITED;
 	}
-	within_limit = allowed_by(&best.pace, replay_us > LEAST_US ? replay_us : LEAST_US);
+	within_limit = allowed_by(&best.pace, view->state, limit_us);
 	progress = note_progress(throttle, view);
 	if (progress > 0 || end <= within_limit || throttle->moved_us == 0)
 		throttle->moved_us = now_us;
@@ -96,6 +101,22 @@ qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t e
 	if (throttle->allowed < within_limit)
 		throttle->allowed = within_limit;
 	return QDB_WRITERS_SLOWED;
+}
+
+/* Half of the allowed backlog is left for the time until the queries have ended. */
+int64_t
+qdb_unblock_after_us(const QdbSuccessors *view, uint64_t self, int64_t limit_us)
+{
+	QdbEstimate best = qdb_estimate_failover(view);
+	const QdbRehearsalNode *own = qdb_node_in(view, self);
+
+	if (limit_us == 0 || best.successor == 0 || own == NULL || !qdb_is_contender(view, own) ||
+		(uint64_t) best.backlog_bytes < (allowed_by(&best.pace, view->state, limit_us) - best.pace.replayed) / 2)
+		return -1;
+	for (size_t i = 0; i < view->n; i++)
+		if (qdb_is_contender(view, &view->nodes[i]) && !view->nodes[i].pace.held)
+			return -1;
+	return best.successor == self ? BEST_UNBLOCKS_US : OTHER_UNBLOCKS_US;
 }
 
 /* Writers are kept just below a limit, so the threshold is well above it. */

@@ -35,6 +35,9 @@ typedef struct QdbThrottle
 extern QdbWriters qdb_adjust_throttle(QdbThrottle *throttle, const QdbSuccessors *view, uint64_t end,
 									  int64_t limit_us, int64_t now_us);
 
+/* After how long in this state must that standby cancel its queries, so that no writer is held up?  -1 if never. */
+extern int64_t qdb_unblock_after_us(const QdbSuccessors *view, uint64_t self, int64_t limit_us);
+
 /* Is this estimate a problem?  A limit of 0 is none. */
 extern bool qdb_failover_is_slow(const QdbState *state, int64_t estimate_us, int64_t limit_us);
 
