@@ -112,6 +112,7 @@ typedef struct QdbFeature
 	F(multimaster) \
 	F(region) \
 	F(repair) \
+	F(replay) \
 	F(shards) \
 	F(sleep) \
 	F(statistics) \

@@ -17,8 +17,8 @@
 #include "utils/memutils.h"
 
 #include "base/datadir/damage.h"
+#include "replay/replay.h"
 #include "server/hooks.h"
-#include "server/stored.h"
 
 static const RmgrData *next_heap;
 static const RmgrData *next_heap2;
@@ -64,7 +64,7 @@ check_record(XLogReaderState *record)
 		!reachedConsistency || !qdb_shared->member)
 		return;
 	XLogRecGetBlockTag(record, 0, &locator, NULL, &block);
-	if (block >= qdb_known_length(locator))
+	if (block >= qdb_replayed_length(locator))
 		return;
 	if (context == NULL)
 		context = AllocSetContextCreate(TopMemoryContext, "quantadb overwrite", ALLOCSET_SMALL_SIZES);

@@ -60,6 +60,32 @@ stamp_heap_row(HeapTupleHeader row, QdbRowStamps *stamps)
 		stamps->exists = false;
 }
 
+static bool
+stamp_heap_item(Page page, OffsetNumber offset, QdbRowStamps *stamps)
+{
+	ItemId		item = PageGetItemId(page, offset);
+
+	stamps->exists = ItemIdIsNormal(item);
+	if (!stamps->exists)
+		return true;
+	if (!is_heap_row(page, item))
+		return false;
+	stamp_heap_row((HeapTupleHeader) PageGetItem(page, item), stamps);
+	return true;
+}
+
+bool
+qdb_stamp_heap_rows(char *page, const OffsetNumber *offsets, int count, QdbRowStamps *rows)
+{
+	for (int i = 0; i < count; i++)
+	{
+		if (offsets[i] < FirstOffsetNumber || offsets[i] > Min(PageGetMaxOffsetNumber(page), MaxHeapTuplesPerPage) ||
+			!stamp_heap_item(page, offsets[i], &rows[i]))
+			return false;
+	}
+	return true;
+}
+
 int
 qdb_list_stamps(char *page, QdbRowStamps rows[MaxHeapTuplesPerPage])
 {
@@ -72,14 +98,8 @@ qdb_list_stamps(char *page, QdbRowStamps rows[MaxHeapTuplesPerPage])
 		return (table = qdb_table_records()) != NULL ? table->list_stamps(page, rows) : 0;
 	for (int i = 0; i < count; i++)
 	{
-		ItemId		item = PageGetItemId(page, i + FirstOffsetNumber);
-
-		rows[i].exists = ItemIdIsNormal(item);
-		if (!rows[i].exists)
-			continue;
-		if (!is_heap_row(page, item))
+		if (!stamp_heap_item(page, i + FirstOffsetNumber, &rows[i]))
 			return 0;
-		stamp_heap_row((HeapTupleHeader) PageGetItem(page, item), &rows[i]);
 	}
 	return count;
 }

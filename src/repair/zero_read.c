@@ -21,6 +21,7 @@
 #include "storage/proc.h"
 #include "storage/shmem.h"
 
+#include "replay/replay.h"
 #include "server/reads.h"
 
 #define STALL_US		(QDB_ZERO_SILENCE_US + 1000000)
@@ -140,6 +141,18 @@ is_lost(const QdbOpenSegment *segment, BlockNumber block, const QdbZeroAnswers *
 	return qdb_zero_page_is_lost(answers, &evidence);
 }
 
+/* Replay itself has added these.  A question about them would also keep it waiting for the reader's buffer. */
+static uint8
+pages_awaiting_replay(const QdbPageId *first)
+{
+	RelFileLocator locator = {first->relation.tablespace, first->relation.database, first->relation.relation};
+	uint8		pages = 0;
+
+	for (int i = 0; i < QDB_ZERO_GROUP; i++)
+		pages |= qdb_block_awaits_replay(locator, first->block + i) << i;
+	return pages;
+}
+
 /* Returns those of the pages that are lost.  The others of their group are judged too, for the next read. */
 static uint8
 judge_group(int fd, off_t offset, uint8 pages)
@@ -148,15 +161,19 @@ judge_group(int fd, off_t offset, uint8 pages)
 	QdbZeroPages *about = &question.about;
 	QdbOpenSegment segment;
 	QdbZeroKey	key;
+	uint8		added;
 	uint8		lost = 0;
 
 	if (!make_key(fd, offset, &key) || (pages & ~recall(&key)) == 0 || !qdb_identify_segment(fd, &segment))
 		return 0;
 	*about = (QdbZeroPages) {segment.first, own_position(), pages};
 	about->first.block += key.group * QDB_ZERO_GROUP;
+	added = pages_awaiting_replay(&about->first);
+	if ((about->pages &= ~added) == 0)
+		return 0;
 	for (int i = 0; i < QDB_ZERO_GROUP; i++)
 	{
-		if (!qdb_has_page(pages, i) && qdb_block_is_blank(&segment, about->first.block + i))
+		if (!qdb_has_page(pages | added, i) && qdb_block_is_blank(&segment, about->first.block + i))
 			about->pages |= 1 << i;
 	}
 	ask(&question);

@@ -101,6 +101,9 @@ typedef enum QdbLayer
 	/* The other wrappers of redo.  No two of them wrap the same callback. */
 	QDB_LAYER_RECOVERY,
 
+	/* Extends a file when repair/overwrite.c has seen its old length. */
+	QDB_LAYER_REPLAY_SPEED,
+
 	/* The order of these log hooks does not matter. */
 	QDB_LAYER_PAGE_REPAIR,
 	QDB_LAYER_FAILURE_WATCH,

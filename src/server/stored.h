@@ -11,6 +11,7 @@
 #include "server/server.h"
 
 #include "access/heapam_xlog.h"
+#include "access/htup_details.h"
 #include "access/multixact.h"
 #include "access/transam.h"
 #include "catalog/pg_control.h"
@@ -26,17 +27,6 @@
 #if PG_VERSION_NUM < 170000
 #define TransamVariables			ShmemVariableCache
 #endif
-
-/* In the startup process: the blocks of a main fork, or InvalidBlockNumber if replay has not used it yet. */
-static inline BlockNumber
-qdb_known_length(RelFileLocator locator)
-{
-#if PG_VERSION_NUM >= 170000
-	return smgrnblocks_cached(smgropen(locator, INVALID_PROC_NUMBER), MAIN_FORKNUM);
-#else
-	return smgrnblocks_cached(smgropen(locator, InvalidBackendId), MAIN_FORKNUM);
-#endif
-}
 
 /* Since 19, offsets have 64 bits, and the files of members have long names. */
 #define QDB_WIDE_OFFSETS	(sizeof(MultiXactOffset) == sizeof(uint64))
@@ -60,6 +50,53 @@ qdb_heap_record_prunes(XLogReaderState *record)
 #else
 	return kind == XLOG_HEAP2_PRUNE || kind == XLOG_HEAP2_FREEZE_PAGE;
 #endif
+}
+
+/* Lists the line pointers whose rows such a record removes.  Returns -1 if it also freezes.  It must have no image. */
+static inline int
+qdb_list_pruned_rows(XLogReaderState *record, OffsetNumber rows[MaxHeapTuplesPerPage])
+{
+	Size		length;
+	char	   *data = XLogRecGetBlockData(record, 0, &length);
+	xl_heap_prune prune = {0};
+	OffsetNumber *redirected;
+	OffsetNumber *dead;
+	OffsetNumber *unused;
+	int			nredirected;
+	int			ndead;
+	int			nunused;
+	int			count = 0;
+
+#if PG_VERSION_NUM >= 170000
+	xlhp_freeze_plan *plans;
+	OffsetNumber *frozen;
+	int			nplans;
+
+	memcpy(&prune, XLogRecGetData(record), SizeOfHeapPrune);
+	heap_xlog_deserialize_prune_and_freeze(data, prune.flags, &nplans, &plans, &frozen, &nredirected, &redirected,
+										   &ndead, &dead, &nunused, &unused);
+	if (nplans > 0)
+		return -1;
+#else
+	if ((XLogRecGetInfo(record) & XLOG_HEAP_OPMASK) != XLOG_HEAP2_PRUNE)
+		return -1;
+	memcpy(&prune, XLogRecGetData(record), SizeOfHeapPrune);
+	nredirected = prune.nredirected;
+	ndead = prune.ndead;
+	nunused = (int) (length / sizeof(OffsetNumber)) - 2 * nredirected - ndead;
+	redirected = (OffsetNumber *) data;
+	dead = redirected + 2 * nredirected;
+	unused = dead + ndead;
+#endif
+	if (nunused < 0 || nredirected + ndead + nunused > MaxHeapTuplesPerPage)
+		return -1;
+	for (int i = 0; i < nredirected; i++)
+		rows[count++] = redirected[2 * i];
+	for (int i = 0; i < ndead; i++)
+		rows[count++] = dead[i];
+	for (int i = 0; i < nunused; i++)
+		rows[count++] = unused[i];
+	return count;
 }
 
 #endif							/* QDB_SERVER_STORED_H */

@@ -57,6 +57,7 @@ for dir in src/*/ src/router/*/; do
 	api) allowed="$common|net|session|api" ;;
 	router/*) allowed="$common|net|$folder(/.*)?" ;;
 	compare) allowed="$common|$engine|compare|repair|tableam" ;;	# it reports unreadable pages, and recognizes pages
+	repair) allowed="$common|$engine|repair|replay" ;;	# it looks ahead of replay too
 	shards) allowed="$common|$engine|config|shards" ;;	# it compares the settings of members
 	*)
 		allowed="$common|net|$folder"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/backlog/meter.h"
+#include "core/backlog/prefetch.h"
 #include "core/backlog/throttle.h"
 #include "core/election/readiness.h"
 #include "core/election/rehearse.h"
@@ -347,6 +348,99 @@ a_heartbeat_carries_the_pace(void)
 	CHECK(qdb_heartbeat_decode(buf, length - 22, &got) && !qdb_pace_is_known(&got.pace));
 }
 
+static void
+the_best_of_blocked_successors_ends_its_queries(void)
+{
+	begin(3);
+	nodes[1].pace = (QdbPace) {END - 3 * MB, MB, 0, true, true};
+	nodes[2].pace = (QdbPace) {END - 2 * MB, MB, 0, true, true};
+	CHECK(qdb_unblock_after_us(&view, 3, 5 * SECOND) == 200 * MS);
+	CHECK(qdb_unblock_after_us(&view, 2, 5 * SECOND) == 3 * SECOND);
+	CHECK(qdb_unblock_after_us(&view, 3, 0) == -1);
+
+	/* That is before writers wait, but not for a backlog that is far within the limit. */
+	CHECK(qdb_adjust_throttle(&throttle, &view, END, 5 * SECOND, NOW) == QDB_WRITERS_FREE);
+	CHECK(qdb_unblock_after_us(&view, 3, 10 * SECOND) == -1);
+
+	nodes[1].pace.held = false;
+	CHECK(qdb_unblock_after_us(&view, 3, 5 * SECOND) == -1);
+	nodes[1].why_not = "is being cloned";
+	CHECK(qdb_unblock_after_us(&view, 3, 5 * SECOND) == 200 * MS);
+	CHECK(qdb_unblock_after_us(&view, 2, 5 * SECOND) == -1);
+}
+
+/* Replays for a second on a disk with these limits.  Returns the reads that are then in progress. */
+static double
+reads_in_progress(QdbPrefetch *prefetch, int references_per_read, double latency_us, double reads_per_second)
+{
+	QdbReplayWork work = prefetch->began;
+	double		reads = (double) work.reads;
+	double		in_progress = 0;
+
+	for (int ms = 0; ms < 1000; ms++)
+	{
+		int			depth = prefetch->depth != 0 ? prefetch->depth : QDB_LEAST_PREFETCH;
+		double		rate;
+
+		in_progress = references_per_read > 4 ? 4.0 * depth / references_per_read : depth;
+		rate = in_progress * 1e6 / latency_us;
+		reads += (rate < reads_per_second ? rate : reads_per_second) / 1000;
+		work = (QdbReplayWork) {work.time_us + 1000, (int64_t) (reads * references_per_read), (int64_t) reads};
+		(void) qdb_adjust_prefetch(prefetch, work);
+	}
+	return in_progress;
+}
+
+static void
+prefetching_is_as_deep_as_the_disk_can_use(void)
+{
+	for (int references = 1; references <= 16; references *= 2)
+	{
+		QdbPrefetch prefetch = {0};
+
+		(void) reads_in_progress(&prefetch, references, 3000, 1e6);
+		CHECK(prefetch.depth > QDB_MOST_PREFETCH * 3 / 4 && prefetch.depth <= QDB_MOST_PREFETCH);
+
+		/* A flush of WAL waits behind these reads. */
+		CHECK(reads_in_progress(&prefetch, references, 1000, 3000) / 3000 <= 0.011);
+	}
+}
+
+static void
+prefetching_is_left_alone_without_misses(void)
+{
+	QdbPrefetch prefetch = {0};
+
+	(void) reads_in_progress(&prefetch, 1000, 1, 1000);
+	CHECK(prefetch.depth == 0);
+}
+
+static void
+pages_in_order_are_requested_together(void)
+{
+	QdbPageRun	run = {0};
+	uint32_t	upto = 0;
+	uint32_t	first;
+	int			requests = 0;
+
+	/* Every other block is read twice, and now and then a block elsewhere. */
+	for (uint32_t block = 1000; block < 2000; block += 2)
+	{
+		CHECK(block < 1010 || block < upto);
+		if (qdb_continue_run(&run, block, &first))
+		{
+			CHECK(upto == 0 || first == upto);
+			upto = first + QDB_RUN_BLOCKS;
+			requests++;
+		}
+		CHECK(!qdb_continue_run(&run, block, &first));
+		CHECK(block % 10 != 8 || !qdb_continue_run(&run, block * 7, &first));
+	}
+	CHECK(requests <= 1000 / QDB_RUN_BLOCKS + 2);
+	for (uint32_t i = 1; i < 1000; i++)
+		CHECK(!qdb_continue_run(&run, i * 7919 % 100000, &first));
+}
+
 static const Test tests[] = {
 	TEST(only_a_busy_replay_is_measured),
 	TEST(a_stall_counts_while_it_lasts),
@@ -358,6 +452,10 @@ static const Test tests[] = {
 	TEST(there_may_be_no_estimate),
 	TEST(writers_get_the_rate_of_replay),
 	TEST(a_stopped_replay_releases_writers),
+	TEST(the_best_of_blocked_successors_ends_its_queries),
+	TEST(prefetching_is_as_deep_as_the_disk_can_use),
+	TEST(prefetching_is_left_alone_without_misses),
+	TEST(pages_in_order_are_requested_together),
 	TEST(a_high_estimate_is_a_problem),
 	TEST(a_switchover_needs_a_quick_target),
 	TEST(a_switchover_needs_a_prompt_majority),

@@ -2,6 +2,7 @@
  * slow_replay.c
  *		For LD_PRELOAD: the startup process needs as many microseconds for a page of WAL as the file
  *		"slow_replay" in the data directory says.  Unlike a slow disk, that does not depend on any cache.
+ *		While the file "hold_extension" exists, the process stops after it has added pages to a file in bulk.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -52,4 +53,15 @@ pread(int fd, void *buffer, size_t length, off_t offset)
 	if (next == NULL)
 		next = dlsym(RTLD_NEXT, "pread");
 	return next(fd, buffer, length, offset);
+}
+
+int
+posix_fallocate(int fd, off_t offset, off_t length)
+{
+	int			(*next) (int, off_t, off_t) = dlsym(RTLD_NEXT, "posix_fallocate");
+	int			result = next(fd, offset, length);
+
+	while (access("hold_extension", F_OK) == 0 && strstr(beginning_of("/proc/self/cmdline"), " startup") != NULL)
+		usleep(10000);
+	return result;
 }

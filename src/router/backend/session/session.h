@@ -20,7 +20,7 @@
 
 #define QDB_SPANS_COMMIT	"The transaction began with AND CHAIN or after other statements of its request."
 
-/* All that the hooks and the other subjects ask of replay.  The table is at the end of replay/transcript.c. */
+/* All that the hooks and the other subjects ask of replay.  The table ends router/backend/replay/transcript.c. */
 typedef struct QdbReplayHooks
 {
 	bool		(*is_replayable) (void);
