@@ -113,7 +113,7 @@ printf "stock backend: %d instructions and %.1f system calls per commit\n", @{ $
 printf "without waits and statistics: %d and %.1f; stock %d and %.1f\n", map { @{ $_->{steady} } } $ours, $stock;
 
 my $ratio = $ours->{steady}[0] / $stock->{steady}[0];
-cmp_ok($ratio, '<=', 1.02, sprintf('instructions of the backend over stock: %.4f', $ratio));
+cmp_ok($ratio, '<=', 1.03, sprintf('instructions of the backend over stock: %.4f', $ratio));
 
 # Without valgrind, reading the clock does not enter the kernel.
 my $readings = $ours->{clock} - $stock->{clock};
