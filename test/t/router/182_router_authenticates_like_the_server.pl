@@ -38,6 +38,11 @@ for my $i ($c->all)
 $c->stop(3);
 $c->start(3);
 $c->wait_complete;
+
+# The earlier router serves until it closes the port, and only then can the new one listen on all addresses.
+my $on_all_addresses = sprintf ' 00000000:%04X ', $c->node(3)->{router};
+$c->wait_for(sub { QuantaCluster::slurp('/proc/' . $c->postmaster(3) . '/net/tcp') =~ /$on_all_addresses/ },
+	30, 'the new router of n3 listens');
 $c->await_routers;
 
 sub login
