@@ -294,6 +294,8 @@ typedef struct QdbSharedReceiver
 	uint64		wal_removed_on; /* the member whose last refusal said so, or 0 */
 	int64		full_until_us;	/* it lacks disk space, and does not count as
 								 * streaming (failover/full_disk.c) */
+	int64		flushes;		/* so far, and the time that they took (core/backlog/prefetch.c) */
+	int64		flushing_us;
 } QdbSharedReceiver;
 
 /* The worker that receives WAL in place of the walreceiver (wal/ahead.h). */

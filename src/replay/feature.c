@@ -32,9 +32,15 @@ static void
 look_at_io(XLogRecPtr replayed, int64 references)
 {
 	static int64 written_before = 0;
+	QdbReplayWork work = {qdb_now_us(), references, pgBufferUsage.shared_blks_read};
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	work.flushes = qdb_shared->receiver.flushes;
+	work.flushing_us = qdb_shared->receiver.flushing_us;
+	SpinLockRelease(&qdb_shared->mutex);
 
 	/* With this source, a value that the user has set prevails. */
-	if (qdb_adjust_prefetch(&prefetch, (QdbReplayWork) {qdb_now_us(), references, pgBufferUsage.shared_blks_read}))
+	if (qdb_adjust_prefetch(&prefetch, work))
 	{
 		char		depth[12];
 

@@ -369,9 +369,13 @@ the_best_of_blocked_successors_ends_its_queries(void)
 	CHECK(qdb_unblock_after_us(&view, 2, 5 * SECOND) == -1);
 }
 
-/* Replays for a second on a disk with these limits.  Returns the reads that are then in progress. */
+/*
+ * Replays for a second on a disk with these limits, and flushes WAL each millisecond unless flush_us is 0.  A flush
+ * waits for the queue.  Returns the reads that are then in progress.
+ */
 static double
-reads_in_progress(QdbPrefetch *prefetch, int references_per_read, double latency_us, double reads_per_second)
+reads_in_progress(QdbPrefetch *prefetch, int references_per_read, double latency_us, double reads_per_second,
+				  int64_t flush_us)
 {
 	QdbReplayWork work = prefetch->began;
 	double		reads = (double) work.reads;
@@ -381,11 +385,16 @@ reads_in_progress(QdbPrefetch *prefetch, int references_per_read, double latency
 	{
 		int			depth = prefetch->depth != 0 ? prefetch->depth : QDB_LEAST_PREFETCH;
 		double		rate;
+		int64_t		queue_us;
 
 		in_progress = references_per_read > 4 ? 4.0 * depth / references_per_read : depth;
 		rate = in_progress * 1e6 / latency_us;
 		reads += (rate < reads_per_second ? rate : reads_per_second) / 1000;
-		work = (QdbReplayWork) {work.time_us + 1000, (int64_t) (reads * references_per_read), (int64_t) reads};
+		queue_us = rate < reads_per_second ? 0 : (int64_t) (in_progress * 1e6 / reads_per_second - latency_us);
+		work = (QdbReplayWork) {
+			work.time_us + 1000, (int64_t) (reads * references_per_read), (int64_t) reads,
+			work.flushes + (flush_us > 0), work.flushing_us + (flush_us > 0 ? flush_us + queue_us : 0)
+		};
 		(void) qdb_adjust_prefetch(prefetch, work);
 	}
 	return in_progress;
@@ -398,12 +407,33 @@ prefetching_is_as_deep_as_the_disk_can_use(void)
 	{
 		QdbPrefetch prefetch = {0};
 
-		(void) reads_in_progress(&prefetch, references, 3000, 1e6);
+		(void) reads_in_progress(&prefetch, references, 3000, 1e6, 0);
 		CHECK(prefetch.depth > QDB_MOST_PREFETCH * 3 / 4 && prefetch.depth <= QDB_MOST_PREFETCH);
 
 		/* A flush of WAL waits behind these reads. */
-		CHECK(reads_in_progress(&prefetch, references, 1000, 3000) / 3000 <= 0.011);
+		CHECK(reads_in_progress(&prefetch, references, 1000, 3000, 0) / 3000 <= 0.011);
 	}
+}
+
+static void
+prefetching_yields_to_commits(void)
+{
+	QdbPrefetch prefetch = {0};
+
+	/* 40 reads keep this disk busy.  At first there is no time to compare a flush with. */
+	for (int second = 0; second < 5; second++)
+	{
+		double		in_progress = reads_in_progress(&prefetch, 1, 1000, 40000, 1000);
+
+		CHECK(second == 0 || (in_progress >= 30 && in_progress <= 60));
+	}
+
+	/* Flushes become slower for another reason, and then end, as in a failover. */
+	CHECK(reads_in_progress(&prefetch, 1, 1000, 40000, 3000) >= 30);
+	CHECK(reads_in_progress(&prefetch, 1, 1000, 40000, 0) >= 150);
+
+	/* This disk has room for all reads. */
+	CHECK(reads_in_progress(&prefetch, 1, 1000, 1e6, 1000) > QDB_MOST_PREFETCH * 3 / 4);
 }
 
 static void
@@ -411,7 +441,7 @@ prefetching_is_left_alone_without_misses(void)
 {
 	QdbPrefetch prefetch = {0};
 
-	(void) reads_in_progress(&prefetch, 1000, 1, 1000);
+	(void) reads_in_progress(&prefetch, 1000, 1, 1000, 0);
 	CHECK(prefetch.depth == 0);
 }
 
@@ -454,6 +484,7 @@ static const Test tests[] = {
 	TEST(a_stopped_replay_releases_writers),
 	TEST(the_best_of_blocked_successors_ends_its_queries),
 	TEST(prefetching_is_as_deep_as_the_disk_can_use),
+	TEST(prefetching_yields_to_commits),
 	TEST(prefetching_is_left_alone_without_misses),
 	TEST(pages_in_order_are_requested_together),
 	TEST(a_high_estimate_is_a_problem),

@@ -14,19 +14,24 @@
 #define QDB_LEAST_PREFETCH	16
 #define QDB_MOST_PREFETCH	256
 
-/* What replay has done so far. */
+/* What replay and the receiver have done so far. */
 typedef struct QdbReplayWork
 {
 	int64_t		time_us;
 	int64_t		references;		/* to pages */
 	int64_t		reads;
+	int64_t		flushes;		/* of WAL */
+	int64_t		flushing_us;
 } QdbReplayWork;
 
 /* All zeros is the initial state. */
 typedef struct QdbPrefetch
 {
 	int			depth;			/* for maintenance_io_concurrency; 0 until it is first raised */
-	QdbReplayWork began;		/* the current measurement */
+	QdbReplayWork began;		/* the current measurement of replay */
+	QdbReplayWork flushes_began;	/* and that of flushes */
+	int64_t		calm_flush_us;	/* the time for a flush while little is prefetched */
+	int			ceiling;		/* of the depth, for the sake of flushes; 0 if there is none */
 } QdbPrefetch;
 
 /* Returns whether the depth has changed. */
