@@ -15,6 +15,7 @@
 #include "config/config.h"
 
 #include "base/datadir/file.h"
+#include "cluster/peers/peers.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "server/settings.h"
@@ -38,6 +39,21 @@ read_or_empty(const char *path)
 	if (text == NULL)
 		ereport(LOG, (errcode_for_file_access(), errmsg("[cluster] could not read file \"%s\": %m", path)));
 	return text;
+}
+
+/* An installation takes about twenty syncs, at the same time on all members. */
+static bool
+write_file(const char *path, const char *text)
+{
+	qdb_show_life();
+	return qdb_write_file(path, text, strlen(text));
+}
+
+static bool
+rename_file(const char *from, const char *to)
+{
+	qdb_show_life();
+	return durable_rename(from, to, LOG) == 0;
 }
 
 char *
@@ -127,8 +143,8 @@ rewrite_auto_file(const char *text, const char *installed, const char *begun)
 
 	if (!build_auto_file(text, installed, begun, &contents))
 		return false;
-	return contents == NULL || (qdb_write_file(AUTO_TEMP_FILE, contents, strlen(contents)) &&
-								durable_rename(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME, LOG) == 0);
+	return contents == NULL ||
+		(write_file(AUTO_TEMP_FILE, contents) && rename_file(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME));
 }
 
 static void
@@ -136,8 +152,10 @@ install_rules(const char *text, const char *installed)
 {
 	QdbConfigEntry entry;
 
-	if (qdb_find_entry(text, QDB_HBA_ENTRY, &entry) && !qdb_has_entry(installed, &entry))
-		qdb_install_rules(qdb_rules_of_config(text));
+	if (!qdb_find_entry(text, QDB_HBA_ENTRY, &entry) || qdb_has_entry(installed, &entry))
+		return;
+	qdb_show_life();
+	qdb_install_rules(qdb_rules_of_config(text));
 }
 
 static char *
@@ -156,7 +174,7 @@ write_server_files(const char *text)
 	if (strstr(begun, text) == NULL)
 	{
 		begun = psprintf("%s%s", begun, text);
-		if (!qdb_write_file(BEGUN_FILE, begun, strlen(begun)))
+		if (!write_file(BEGUN_FILE, begun))
 			return pstrdup("could not write file \"" BEGUN_FILE "\"");
 	}
 	if (!LWLockConditionalAcquire(AutoFileLock, LW_EXCLUSIVE))
@@ -178,7 +196,7 @@ qdb_install_config(const char *text)
 char *
 qdb_mark_config_installed(const char *text)
 {
-	if (qdb_write_file(BEGUN_FILE, text, strlen(text)) && durable_rename(BEGUN_FILE, INSTALLED_FILE, LOG) == 0)
+	if (write_file(BEGUN_FILE, text) && rename_file(BEGUN_FILE, INSTALLED_FILE))
 		return NULL;
 	return pstrdup("could not write file \"" INSTALLED_FILE "\"");
 }

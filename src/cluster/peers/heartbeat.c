@@ -210,6 +210,18 @@ qdb_send_heartbeat_now(uint64 member)
 		send_heartbeat(peer, 0, 0, qdb_co.now_us);
 }
 
+void
+qdb_show_life(void)
+{
+	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
+	{
+		QdbPeer    *peer = qdb_mesh_slot(i);
+
+		if (peer->member != 0 && peer->out_up)
+			send_heartbeat(peer, 0, 0, qdb_now_us());
+	}
+}
+
 /*
  * What a node needs to replay the cluster's WAL: this node's own limits, and those of the
  * seat's holder as it last said them.

@@ -14,6 +14,9 @@
 /* ---- heartbeat.c ---- */
 extern void qdb_heartbeat_turn(void);
 extern void qdb_send_heartbeat_now(uint64 member);
+
+/* Sends all members a heartbeat from within a step whose syncs could together outlast failover_timeout. */
+extern void qdb_show_life(void);
 extern int64 qdb_heartbeat_interval_us(void);
 extern int64 qdb_next_heartbeat_us(void);
 extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);

@@ -2,6 +2,7 @@
  * slow_disk.c
  *		For tests, by LD_PRELOAD: fsync and fdatasync of files below the server's
  *		data directory do not end while a file "stall_disk" is in it.
+ *		With a file "slow_disk", each takes 200 ms.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -27,6 +28,8 @@ stall(int fd)
 	/* A server's processes all work in its data directory. */
 	while (access("stall_disk", F_OK) == 0)
 		usleep(10000);
+	if (access("slow_disk", F_OK) == 0)
+		usleep(200000);
 }
 
 int

@@ -1,6 +1,6 @@
 # Failures that kill nothing: a disk that finishes no write, and a postmaster that is stopped.
 # The primary gives its seat up on purpose and says why, the others go on with all that was
-# acknowledged, and it comes back by itself once it is well.
+# acknowledged, and it comes back by itself once it is well.  A disk that is only slow is no such failure.
 use strict;
 use warnings;
 use FindBin;
@@ -45,6 +45,17 @@ sub reason_is
 	like($c->sql($i, "SELECT string_agg(reason, ' ') FROM quantadb_journal WHERE event = 'release' AND node = 'n$old'"),
 		$text, "$what: the journal says why");
 }
+
+# ---- a disk that is only slow ----
+
+# The syncs that install a configuration together take longer than this timeout.
+$c->sql($p, q{SELECT quantadb_set('failover_timeout', '3s')});
+my $slow = $c->node($p)->{data} . '/slow_disk';
+QuantaCluster::append_file($slow, '');
+$c->sql($p, q{SELECT quantadb_alter_system('work_mem', '5MB')});
+unlink $slow or die "$slow: $!";
+is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), 1, 'a change of the configuration causes no failover');
+$c->sql($p, q{SELECT quantadb_set('failover_timeout', '6s')});
 
 # ---- a disk that finishes no write ----
 

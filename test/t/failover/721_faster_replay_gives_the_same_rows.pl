@@ -90,7 +90,7 @@ sub pages_added
 
 SKIP:
 {
-	skip 'PostgreSQL 15 neither counts I/O by process nor extends files in bulk', 5
+	skip 'PostgreSQL 15 neither counts I/O by process nor extends files in bulk', 6
 	  if $c->sql($p, 'SHOW server_version_num') < 160000;
 	$c->sql_becomes($behind, q{SELECT sum(writes) > 0 FROM pg_stat_io WHERE backend_type = 'background worker'},
 		't', 'the writes of the worker are counted');
@@ -99,12 +99,16 @@ SKIP:
 	$c->wait_replayed($best, $p);
 	$c->sql($best, 'SELECT pg_wal_replay_pause()');
 	$c->sql_becomes($best, 'SELECT pg_get_wal_replay_pause_state()', 'paused', 'one standby stays behind a truncation');
-	$c->sql($p, $_) for 'DELETE FROM loaded', 'VACUUM loaded';
 	my $before = pages_added();
 
-	# After a pause, replay sees the whole load ahead.
+	# A checkpoint after this would make replay forget the length, and add the first page by itself.
+	$c->sql($p, $_) for 'DELETE FROM loaded', 'VACUUM loaded';
+	$c->wait_replayed($behind, $p);
+	is($c->sql($behind, q{SELECT pg_relation_size('loaded')}), 0, 'the other has replayed it');
+
+	# Replay pauses before the update, and afterwards sees the load ahead, so that even the first page is added in bulk.
 	$c->sql($behind, 'SELECT pg_wal_replay_pause()');
-	$c->sql($p, $load);
+	$c->sql($p, $_) for 'UPDATE t SET n = 0 WHERE id <= 100', $load;
 	my $end = end_of_wal();
 	$c->wait_for(sub { $c->sql($behind, "SELECT pg_last_wal_receive_lsn() >= '$end'") eq 't' }, 60, 'the load arrives');
 	my $hold = $c->node($behind)->{data} . '/hold_extension';
