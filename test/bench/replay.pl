@@ -119,6 +119,7 @@ sub measure
 {
 	my ($c, $name, $limit, $preparation, $workload) = @_;
 	my ($end, $prepared_round) = (undef, 0);
+	$limit = 0.7 if $name =~ /copy|index/ && run($c, 'SHOW server_version_num') < 160000;    # no bulk extension
 	my $replay = sub {
 		my ($i, $round) = @_;
 		if ($round != $prepared_round)

@@ -35,7 +35,8 @@ my %cases = (
 for my $zones (split ' ', $ENV{QUANTADB_BENCH_ZONES} || '1 3')
 {
 	die "QUANTADB_BENCH_ZONES can list 1 and 3, but not \"$zones\"\n" if !$cases{$zones};
-	local %ENV = (%ENV, QuantaCommits::slow_syncs($zones > 1 ? 1500 : 0));
+	my %syncs = QuantaCommits::slow_syncs($zones > 1 ? 1500 : 0);
+	local @ENV{ keys %syncs } = values %syncs;
 	my $ours = QuantaCommits->quantadb(net => $net, scale => 1);
 	my $stock = QuantaCommits->stock(net => $net, scale => 1, ssl => 1);
 	my $end_delay = $zones > 1 && $net->relay(QuantaNet::build_relay($memory), seed => 1, delay => 0.5);
