@@ -40,6 +40,7 @@ for my $name (sort keys %changes)
 {
 	my ($change, $end, $count) = @{ $changes{$name} };
 	my @tables = map { ("read_${name}_$_", "vacuumed_${name}_$_") } @methods;
+	push @tables, "pruned_${name}_heap" if $name =~ /^(inserted|not_deleted)$/;
 	$c->sql(1, join '', map { "CREATE TABLE $_ USING " . s/.*_//r . ' AS SELECT generate_series(1, 10) x;' } @tables);
 
 	# Only the first hint on a page is logged at once.
@@ -56,6 +57,8 @@ $c->sql(1, 'SELECT pg_current_xact_id()') for 1 .. 32;
 my @read = sort grep { /^read/ } keys %rows;
 my @vacuumed = sort grep { /^vacuumed/ } keys %rows;
 
+my @pruned = sort grep { /^pruned/ } keys %rows;
+
 sub counts { my ($i) = @_; return $c->sql($i, 'SELECT ' . join ', ', map { "(SELECT count(x) FROM $_)" } @read) }
 
 sub flip_on_n2
@@ -71,7 +74,10 @@ unlike(join('', map { $c->log_of($_) } $c->all), qr/damage found/, 'sound WAL ra
 flip_on_n2();
 $c->promote(2);
 await_members($c);
-$c->sql(2, join '', map { "SELECT count(*) FROM $_;" } @vacuumed);
+$c->sql(2, join '', map { "SELECT count(*) FROM $_;" } @vacuumed, @pruned);
+
+# The hints have logged images of these pages, so the records of VACUUM only name the rows.
+$c->sql(2, 'VACUUM ' . join ', ', @pruned);
 $c->checkpoint(2);
 
 my $right = join '|', @rows{@read};
@@ -96,7 +102,7 @@ is(counts(3), $right, 'nor does replay after a crash');
 $c->sql(2, 'VACUUM FREEZE ' . join ', ', @vacuumed);
 $c->sql(2, 'DROP TABLE later');
 $c->wait_replayed(3, 2);
-for my $table (@vacuumed)
+for my $table (@vacuumed, @pruned)
 {
 	my $file = $c->sql(3, "SELECT pg_relation_filenode('$table')");
 	ok(scalar(() = glob $c->file(3, "quantadb/damaged/pruned-*-$file-main-0.*")), "the page of $table is kept");
