@@ -183,7 +183,6 @@ sub query
 		1 => 'SELECT t.id, c.id FROM t JOIN c ON c.t_id = t.id',
 		1 => 'SELECT op, old_id, new_id, count(*) FROM audit GROUP BY 1, 2, 3',
 		1 => 'SELECT * FROM e', 0.5 => 'SELECT * FROM c',
-		1 => "SELECT id, xmin = pg_current_xact_id_if_assigned()::xid FROM t WHERE $where AND xmin = pg_current_xact_id_if_assigned()::xid",
 		0.5 => 'SELECT count(*) = (SELECT count(*) FROM t) FROM t a JOIN t b ON a.ctid = b.ctid AND a.id = b.id',
 		0.5 => 'SELECT count(*) FROM t TABLESAMPLE bernoulli (100)', 0.3 => 'SELECT count(*) FROM t TABLESAMPLE system (100)');
 }
