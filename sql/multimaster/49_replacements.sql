@@ -58,7 +58,7 @@ COMMENT ON FUNCTION quantadb_mm.save_late_writes IS 'keep what a drop needs of t
 
 -- The copy of a column writes the row, so only a row whose last write is that of another region can lack it.  The
 -- columns of a home table are copied in its home, in order with all writes.  The settings are those of
--- multimaster/row_text.c.
+-- multimaster/row_text.c.  Only heap keeps xmin, so all rows of another access method count.
 CREATE FUNCTION quantadb_mm.late_keys(id int, horizon bigint, whole bool, max_keys int) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET DateStyle = 'ISO, MDY'
 	SET TimeZone = 'UTC' SET IntervalStyle = 'postgres' SET extra_float_digits = 1 SET bytea_output = 'hex'
@@ -67,14 +67,19 @@ DECLARE
 	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE s.id = $1);
 	h quantadb_mm.homes := quantadb_mm.home_of(t.name);
 	key_columns text[] := coalesce(nullif(t.key, '{}'), ARRAY(SELECT jsonb_object_keys(t.columns)));
+	is_late text := 'true';
 BEGIN
 	IF whole AND t.kind = 'home' AND NOT quantadb_mm.may_write(h) AND key_columns <> '{}' THEN
+		IF EXISTS (SELECT FROM pg_class c JOIN pg_am a ON a.oid = relam
+			WHERE c.oid = t.relation AND amhandler = 'heap_tableam_handler'::regproc) THEN
+			is_late := format('(xmin::text::bigint - %s) & 4294967295 < %s',
+				horizon, pg_snapshot_xmax(pg_current_snapshot())::text::bigint - horizon);
+		END IF;
 		RETURN quantadb_mm.query_table(t.relation, format(
 			'SELECT jsonb_agg(jsonb_build_object(''key'', key, ''writer'', %L)) FROM ('
-				'SELECT jsonb_object(%L::text[], ARRAY[%s]) FROM ONLY %s '
-				'WHERE (xmin::text::bigint - %s) & 4294967295 < %s LIMIT %s) r (key)',
+				'SELECT jsonb_object(%L::text[], ARRAY[%s]) FROM ONLY %s WHERE %s LIMIT %s) r (key)',
 			h.region, key_columns, (SELECT string_agg(format('%I::text', c), ', ') FROM unnest(key_columns) c),
-			t.relation, horizon, pg_snapshot_xmax(pg_current_snapshot())::text::bigint - horizon, max_keys));
+			t.relation, is_late, max_keys));
 	END IF;
 	RETURN (SELECT jsonb_agg(jsonb_build_object('key', key::jsonb, 'writer', writer, 'written_at', written_at)) FROM (
 		SELECT DISTINCT ON (key) * FROM (

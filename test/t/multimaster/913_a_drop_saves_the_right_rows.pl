@@ -16,6 +16,7 @@ CREATE TABLE app.guesses (id int PRIMARY KEY, pin int);
 ALTER TABLE app.guesses OWNER TO guest;
 CREATE TABLE app.days (day date PRIMARY KEY, v int UNIQUE);
 CREATE TABLE app.busy (n int);
+CREATE TABLE app.dense (id int PRIMARY KEY, v int UNIQUE) USING quantadb;
 CREATE TABLE app.events (id int PRIMARY KEY, v int) PARTITION BY RANGE (id);
 CREATE TABLE app.early PARTITION OF app.events FOR VALUES FROM (0) TO (10);
 CREATE FOREIGN DATA WRAPPER nothing;
@@ -25,7 +26,7 @@ CREATE FOREIGN TABLE app.archived PARTITION OF app.logs FOR VALUES IN (1) SERVER
 SQL
 $p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', ddl => true)", timeout => 300);
 $p->converge;
-$p->sql('us', "SELECT quantadb_move_home('app.$_')") for qw(days busy);
+$p->sql('us', "SELECT quantadb_move_home('app.$_')") for qw(days busy dense);
 
 sub messages { my ($commands) = @_; return ($p->sql_try('eu', $commands, timeout => 300))[2] }
 sub saved { my ($table) = @_; return "SELECT lost_row ->> 'v' FROM quantadb_conflicts WHERE table_name = 'app.$table'" }
@@ -53,6 +54,13 @@ $p->sql('us', "INSERT INTO app.days VALUES ('2020-01-02', 8)");
 $eu->do('DROP TABLE app.days; COMMIT');
 $p->converge;
 $p->all_are(saved('days'), '8', 'so does a row of a home table that the snapshot of the drop does not see');
+
+$p->sql('us', 'INSERT INTO app.dense VALUES (1, 9)');
+$p->converge;
+$p->sql('eu', 'VACUUM FREEZE app.dense');
+messages('DROP TABLE app.dense');
+$p->converge;
+$p->all_are(saved('dense'), '9', 'and a row that has no xmin');
 
 $p->sql('us', 'INSERT INTO app.busy SELECT generate_series(0, 100000)', timeout => 300);
 $p->converge(600);
