@@ -13,7 +13,7 @@
  *
  * Extensions that access their own tables with heap functions need heap
  * tables.  Tables created by an extension script therefore use heap unless the
- * script specifies another access method.
+ * script specifies another access method, and only a script can convert them.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,12 +21,15 @@
 
 #include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/relation.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/dependency.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
 #include "commands/defrem.h"
+#include "commands/extension.h"
 #include "storage/bufmgr.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
@@ -162,7 +165,7 @@ needs_check(Oid relid)
 static void
 check_file(Relation rel)
 {
-	bool		ours = rel->rd_tableam == qdb_table_routine();
+	bool		ours = qdb_is_our_table(rel);
 	BlockNumber n = 0;
 
 	if (ours || rel->rd_rel->relam == HEAP_TABLE_AM_OID)
@@ -230,10 +233,47 @@ is_default(void)
 	return is_our_method(get_table_am_oid(default_table_access_method, true));
 }
 
+static bool
+sets_method(const Node *statement)
+{
+	ListCell   *cell;
+
+	if (!IsA(statement, AlterTableStmt))
+		return false;
+	foreach(cell, ((const AlterTableStmt *) statement)->cmds)
+	{
+		if (lfirst_node(AlterTableCmd, cell)->subtype == AT_SetAccessMethod)
+			return true;
+	}
+	return false;
+}
+
+/* Runs after the command, which has checked the privileges and locked the table. */
+static void
+check_conversion(const RangeVar *name)
+{
+	Relation	rel;
+	Oid			extension;
+
+	CommandCounterIncrement();
+	rel = relation_openrv_extended(name, AccessShareLock, true);
+	if (rel == NULL)
+		return;
+	extension = qdb_is_our_table(rel) ? getExtensionOfObject(RelationRelationId, RelationGetRelid(rel)) : InvalidOid;
+	if (OidIsValid(extension))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot use access method quantadb for table \"%s\" of extension \"%s\"",
+						RelationGetRelationName(rel), get_extension_name(extension)),
+				 errdetail("Many extensions write to their own tables in the format of heap.")));
+	relation_close(rel, AccessShareLock);
+}
+
 static void
 process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *env, DestReceiver *dest, QueryCompletion *qc)
 {
+	bool		converts = !creating_extension && sets_method(pstmt->utilityStmt);
 	int			level = 0;
 
 	if ((IsA(pstmt->utilityStmt, CreateExtensionStmt) || IsA(pstmt->utilityStmt, AlterExtensionStmt)) && is_default())
@@ -245,6 +285,8 @@ process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUt
 	prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
 	if (level != 0)
 		AtEOXact_GUC(true, level);
+	if (converts && qdb_tables_are_used)
+		check_conversion(((AlterTableStmt *) pstmt->utilityStmt)->relation);
 }
 
 void

@@ -7,6 +7,8 @@
  * the middle of its values.  It reads the buffers directly, and no callback of the access method sees that.  We
  * therefore check its argument before the call.  A function is recognized by its symbol, whatever its name in SQL.
  *
+ * The same hooks guard the triggers that system_columns.c finds.
+ *
  * The other extensions of PostgreSQL check the access method themselves; t/heap_inspectors_change_no_row tries them.
  *
  *-------------------------------------------------------------------------
@@ -24,8 +26,15 @@
 #include "server/hooks.h"
 #include "tableam/inspect.h"
 
-/* Each takes the table as its first argument. */
-static const char *const heap_readers[] = {"pg_check_visible", "pg_check_frozen"};
+typedef struct Reader
+{
+	const char *symbol;
+	bool		takes_page;		/* else its first argument is the table */
+} Reader;
+
+static const Reader heap_readers[] = {
+	{"pg_check_visible", false}, {"pg_check_frozen", false}, {"heap_page_items", true}
+};
 
 static needs_fmgr_hook_type next_lookup = NULL;
 static fmgr_hook_type next_call = NULL;
@@ -41,54 +50,101 @@ text_column(HeapTuple function, AttrNumber column)
 	return TextDatumGetCString(value);
 }
 
-/* Returns the function's element of heap_readers, or NULL.  For an element, it also sets *library if asked to. */
-static const char *
-find_reader(Oid function, char **library)
+static const Reader *
+find_reader(HeapTuple function)
 {
-	HeapTuple	row;
-	const char *reader = NULL;
+	const Reader *reader = NULL;
+	char	   *symbol;
 
-	if (function < FirstNormalObjectId)
+	if (((Form_pg_proc) GETSTRUCT(function))->prolang != ClanguageId)
 		return NULL;
-	row = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	if (!HeapTupleIsValid(row))
-		return NULL;
-	if (((Form_pg_proc) GETSTRUCT(row))->prolang == ClanguageId)
-	{
-		char	   *symbol = text_column(row, Anum_pg_proc_prosrc);
-
-		for (int i = 0; i < lengthof(heap_readers); i++)
-			if (strcmp(symbol, heap_readers[i]) == 0)
-				reader = heap_readers[i];
-		pfree(symbol);
-	}
-	if (reader != NULL && library != NULL)
-		*library = text_column(row, Anum_pg_proc_probin);
-	ReleaseSysCache(row);
+	symbol = text_column(function, Anum_pg_proc_prosrc);
+	for (int i = 0; i < lengthof(heap_readers); i++)
+		if (strcmp(symbol, heap_readers[i].symbol) == 0)
+			reader = &heap_readers[i];
+	pfree(symbol);
 	return reader;
 }
 
-/* Runs in place of a reader.  The lock keeps the table's access method from changing until the reader has returned. */
+typedef enum Guard
+{
+	GUARD_NONE,
+	GUARD_READER,
+	GUARD_TRIGGER
+} Guard;
+
+/* The function of a trigger is looked up after its table has been opened. */
+static Guard
+choose_guard(Oid function)
+{
+	HeapTuple	row = function < FirstNormalObjectId ? NULL : SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	Guard		guard = GUARD_NONE;
+
+	if (!HeapTupleIsValid(row))
+		return GUARD_NONE;
+	if (find_reader(row) != NULL)
+		guard = GUARD_READER;
+	else if (qdb_tables_are_used && qdb_column_of_trigger(row) != InvalidAttrNumber)
+		guard = GUARD_TRIGGER;
+	ReleaseSysCache(row);
+	return guard;
+}
+
+static void
+check_page(const Reader *reader, const bytea *page)
+{
+	const uint8 *bytes = (const uint8 *) VARDATA_ANY(page);
+	LocationIndex special;
+
+	if (VARSIZE_ANY_EXHDR(page) != BLCKSZ)
+		return;
+	memcpy(&special, bytes + offsetof(PageHeaderData, pd_special), sizeof(special));
+	if (special != BLCKSZ &&
+		(bytes[QDB_SPECIAL_OFFSET] == QDB_KIND_DATA || bytes[QDB_SPECIAL_OFFSET] == QDB_KIND_OVERFLOW))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot run %s() on a page of access method quantadb", reader->symbol),
+				 errdetail("The function can only read heap pages."),
+				 errhint("Use quantadb_page_items() instead.")));
+}
+
+/* The lock keeps the table's access method from changing until the reader has returned. */
+static Relation
+open_checked(const Reader *reader, Oid relid)
+{
+	Relation	table = relation_open(relid, AccessShareLock);
+
+	if (qdb_is_our_table(table))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot run %s() on \"%s\", which uses access method quantadb",
+						reader->symbol, RelationGetRelationName(table)),
+				 errdetail("The function can only read heap pages."),
+				 errhint("Use quantadb_check() instead.")));
+	return table;
+}
+
+/* Runs in place of a reader. */
 static Datum
 call_reader(PG_FUNCTION_ARGS)
 {
-	char	   *library = NULL;
-	const char *reader = find_reader(fcinfo->flinfo->fn_oid, &library);
-	Relation	table;
+	HeapTuple	row = SearchSysCache1(PROCOID, ObjectIdGetDatum(fcinfo->flinfo->fn_oid));
+	const Reader *reader = HeapTupleIsValid(row) ? find_reader(row) : NULL;
+	Relation	table = NULL;
+	char	   *library;
 	Datum		result;
 
 	if (reader == NULL)
 		elog(ERROR, "function %u was dropped or replaced during its call", fcinfo->flinfo->fn_oid);
-	table = relation_open(PG_GETARG_OID(0), AccessShareLock);
-	if (table->rd_tableam == qdb_table_routine())
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot run %s() on \"%s\", which uses access method quantadb",
-						reader, RelationGetRelationName(table)),
-				 errdetail("The function can only read heap pages."),
-				 errhint("Use quantadb_check() instead.")));
-	result = ((PGFunction) load_external_function(library, reader, true, NULL)) (fcinfo);
-	relation_close(table, AccessShareLock);
+	library = text_column(row, Anum_pg_proc_probin);
+	ReleaseSysCache(row);
+	if (reader->takes_page)
+		check_page(reader, PG_GETARG_BYTEA_PP(0));
+	else
+		table = open_checked(reader, PG_GETARG_OID(0));
+	result = ((PGFunction) load_external_function(library, reader->symbol, true, NULL)) (fcinfo);
+	if (table != NULL)
+		relation_close(table, AccessShareLock);
 	pfree(library);
 	return result;
 }
@@ -100,8 +156,12 @@ call_reader(PG_FUNCTION_ARGS)
 static void
 on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 {
-	if (event == FHET_START && function->fn_extra == NULL && find_reader(function->fn_oid, NULL) != NULL)
+	Guard		guard = event == FHET_START && function->fn_extra == NULL ? choose_guard(function->fn_oid) : GUARD_NONE;
+
+	if (guard == GUARD_READER)
 		function->fn_addr = call_reader;
+	else if (guard == GUARD_TRIGGER)
+		qdb_guard_trigger(function);
 	if (next_call != NULL)
 		next_call(event, function, private);
 }
@@ -109,7 +169,7 @@ on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 static bool
 on_lookup(Oid function)
 {
-	return (next_lookup != NULL && next_lookup(function)) || find_reader(function, NULL) != NULL;
+	return (next_lookup != NULL && next_lookup(function)) || choose_guard(function) != GUARD_NONE;
 }
 
 void

@@ -13,11 +13,20 @@
 extern Relation qdb_inspect_open(Oid relid);
 extern bool qdb_inspect_row_is_on(Page page, ItemId lp);
 extern const TableAmRoutine *qdb_table_routine(void);
+extern bool qdb_is_our_table(Relation rel);
+
+/* handler.c: has this process ever opened such a table? */
+extern bool qdb_tables_are_used;
 
 /* files.c: refuses files of another access method, and gives extensions heap. */
 extern void qdb_watch_files(void);
 
 /* heap_readers.c: refuses functions that would take our pages for heap's. */
 extern void qdb_watch_heap_readers(void);
+
+/* system_columns.c: refuses the columns that cooling forgets. */
+pg_noreturn extern void qdb_refuse_system_column(Oid table, AttrNumber column);
+extern AttrNumber qdb_column_of_trigger(HeapTuple function);
+extern void qdb_guard_trigger(FmgrInfo *function);
 
 #endif							/* QDB_TABLEAM_INSPECT_H */

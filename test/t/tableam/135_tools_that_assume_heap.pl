@@ -1,6 +1,6 @@
 # What extensions and tools do with heap tables either works with tables USING quantadb or raises an error:
-# copying rows as composite values in C code, swapping files in pg_class, and creating tables in extension
-# scripts.
+# copying rows as composite values in C code, swapping files in pg_class, the tables of extensions, and their
+# apply workers.
 use strict;
 use warnings;
 use QuantaTable;
@@ -11,11 +11,18 @@ my $c = $t->{c};
 my $p = $t->connect_to(1);
 sub value { return QuantaTable::value($p, @_) }
 
+sub compile
+{
+	my ($name) = @_;
+	(my $source = $INC{'QuantaTable.pm'}) =~ s{QuantaTable\.pm$}{c/$name.c};
+	my $result = "$c->{dir}/$name.so";
+	chomp(my $include = QuantaCluster::run_ok(($ENV{PG_BINDIR}) . '/pg_config', '--includedir-server'));
+	QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-Wall', '-Werror', "-I$include", '-o', $result, $source);
+	return $result;
+}
+
 # ---- rows as composite values ----
-(my $source = $INC{'QuantaTable.pm'}) =~ s{QuantaTable\.pm$}{c/row_values.c};
-my $library = "$c->{dir}/row_values.so";
-chomp(my $include = QuantaCluster::run_ok(($ENV{PG_BINDIR}) . '/pg_config', '--includedir-server'));
-QuantaCluster::run_ok('cc', '-shared', '-fPIC', '-O1', '-Wall', '-Werror', "-I$include", '-o', $library, $source);
+my $library = compile('row_values');
 $p->do('CREATE TABLE notes (id serial, note text) USING heap');
 $p->do("CREATE FUNCTION note_rows() RETURNS trigger LANGUAGE c AS '$library'");
 $p->do("CREATE FUNCTION first_row(text) RETURNS record LANGUAGE c AS '$library'");
@@ -75,6 +82,26 @@ $p->do(q{CREATE EVENT TRIGGER note_method ON ddl_command_start WHEN TAG IN ('CRE
 $p->do('CREATE EXTENSION pg_stat_statements');
 is(value('SELECT note FROM notes ORDER BY id DESC LIMIT 1'), 'heap', 'what the script of an extension creates is heap');
 is(value('SHOW default_table_access_method'), $am, 'after CREATE EXTENSION, too');
+$p->do('ALTER EXTENSION pg_stat_statements ADD TABLE notes');
+like(eval { $p->do("ALTER TABLE notes SET ACCESS METHOD $am"); 'converted' } // $p->state . ' ' . $p->errstr,
+	qr/^0A000 .*table "notes" of extension/, 'the table of an extension is not converted');
+$p->do('ALTER TABLE notes SET ACCESS METHOD heap');
+
+# ---- apply workers ----
+my $worker = compile('slot_worker');
+$p->do("CREATE FUNCTION run_worker(text, text, regclass) RETURNS void LANGUAGE c AS '$worker'");
+$p->do(q{SELECT pg_replication_origin_create('elsewhere')});
+sub worker_says
+{
+	my ($sql, $table) = @_;
+	my $before = length $c->log_of(1);
+	$p->do('SELECT run_worker(?, ?, ?)', undef, $worker, $sql, $table);
+	return substr($c->log_of(1), $before);
+}
+my $origin = q{SELECT pg_replication_origin_session_setup('elsewhere')};
+like(worker_says($origin, "rows_$am"), qr/ERROR: .*cannot apply changes with/, 'an apply worker gets an error');
+like(worker_says($origin, 'rows_heap'), qr/has its slot/, 'but not for a heap table');
+like(worker_says('SELECT', "rows_$am"), qr/has its slot/, 'nor does another worker');
 
 $p->disconnect;
 done_testing();

@@ -59,7 +59,8 @@ one_by_one(watched => 1, 50, 'i, i, i, i');
 $q->do('BEGIN ISOLATION LEVEL REPEATABLE READ');
 $q->do('INSERT INTO watched VALUES (0, 0, 0, 0)');
 one_by_one(watched => 51, 400, 'i, i, i, i');
-is(value(q{SELECT count(*) FROM watched WHERE xmin = '2'}), 50, 'only rows that all snapshots see are cooled');
+is(value(q{SELECT count(*) FROM generate_series(0, pg_relation_size('watched') / 8192 - 1) b,
+	quantadb_page_items('watched', b) WHERE inserter = 0}), 50, 'only rows that all snapshots see are cooled');
 is(QuantaTable::value($q, 'SELECT count(*) FROM watched'), 51, 'an older snapshot sees no later row');
 is(value('SELECT count(*) FROM watched'), 400, 'no other session sees the row of an open transaction');
 $q->do('ROLLBACK');

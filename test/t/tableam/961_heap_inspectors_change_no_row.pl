@@ -46,6 +46,11 @@ for ([primary => $c->conninfo(1)], [standby => $c->conninfo(2)], [router => $c->
 like(outcome($c->conninfo(1), q{SELECT pg_check_visible(t) FROM unnest('{plain,accounts}'::regclass[]) t}),
 	$refused, 'each table of a query is looked at');
 
+my $items = q{SELECT count(*) FROM heap_page_items(get_raw_page('%s', 0)) WHERE t_xmin IS NOT NULL};
+like(outcome($c->conninfo(1), sprintf($items, 'accounts')), $refused, 'heap_page_items refuses a copy of a page');
+is($c->sql(1, sprintf($items, 'plain')), $c->sql(1, q{SELECT count(*) FROM plain WHERE ctid < '(1,0)'}),
+	'and shows one of heap');
+
 like(outcome($c->conninfo(1), "SELECT * FROM $_"), qr/(?:0A000|42809): /, "$_ refuses by itself")
   for "heap_force_freeze('accounts', '{\"(0,1)\"}')", "heap_force_kill('accounts', '{\"(0,1)\"}')",
   "pgstattuple('accounts')", "pgstattuple_approx('accounts')", "pgrowlocks('accounts')", "verify_heapam('accounts')",
