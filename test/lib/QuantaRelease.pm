@@ -126,6 +126,49 @@ sub share_parameter
 	return $c->sql_becomes(1, 'SHOW temp_buffers', '9MB', 'the cluster has a shared parameter');
 }
 
+# Changes a table of the access method and its twin in heap alike.
+sub change_twins
+{
+	my ($c, $i, @commands) = @_;
+	for my $command (@commands)
+	{
+		$c->sql($i, join(';', map { $command =~ s/TWIN/twin_$_/gr } qw(heap quantadb)));
+	}
+	return;
+}
+
+# Leaves pages with frozen rows, update chains, overflow entries, multixacts, TOAST pointers and a missing column.
+sub fill_twins
+{
+	my ($c) = @_;
+	$c->sql(1, join(';', map { "CREATE TABLE twin_$_ (id int PRIMARY KEY, n int, t text) USING $_
+		WITH (autovacuum_enabled = off)" } qw(heap quantadb)));
+	change_twins($c, 1, q{INSERT INTO TWIN SELECT i, nullif(i % 5, 0), CASE WHEN i % 500 = 0 THEN
+		(SELECT string_agg(md5(g::text), '') FROM generate_series(1, 300) g) ELSE md5(i::text) END
+		FROM generate_series(1, 2000) i});
+	$c->sql(1, 'VACUUM FREEZE twin_quantadb');
+
+	# In one transaction, so that nothing is pruned.
+	change_twins($c, 1, 'BEGIN; UPDATE TWIN SET n = id WHERE id % 2 = 0 AND id < 1500;
+		SELECT FROM TWIN WHERE id % 9 = 0 FOR KEY SHARE; SAVEPOINT s;
+		UPDATE TWIN SET n = 0 WHERE id % 27 = 0; DELETE FROM TWIN WHERE id % 11 = 0;
+		SAVEPOINT s; UPDATE TWIN SET n = -1 WHERE id % 13 = 0; ROLLBACK TO s;
+		ALTER TABLE TWIN ADD k int DEFAULT 3; COMMIT');
+	my $entries = q{SELECT count("row") FROM generate_series(0, pg_relation_size('twin_quantadb') / 8192 - 1) b,
+		quantadb_page_transactions('twin_quantadb', b)};
+	return cmp_ok($c->sql(1, $entries), '>', 0, 'the release has stored overflow entries');
+}
+
+sub check_twins
+{
+	my ($c, $i, $name) = @_;
+	my $rows = q{SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM %s t WHERE id > 0};
+	my $heap = $c->sql($i, sprintf($rows, 'twin_heap'));
+	is($c->sql($i, sprintf("SET enable_$_ = off; $rows", 'twin_quantadb')), $heap, "$name, without $_")
+	  for qw(seqscan indexscan);
+	return is($c->sql($i, q{SELECT * FROM quantadb_check('twin_quantadb')}), '', "$name, and is sound");
+}
+
 # Stores rows and settings.  Node 1 must be the primary.
 sub fill
 {
@@ -134,6 +177,7 @@ sub fill
 		CREATE TABLE dense (x int, t text) USING quantadb;
 		INSERT INTO dense SELECT i, repeat(i::text, 9) FROM generate_series(1, 5000) i;
 		DELETE FROM dense WHERE x % 7 = 0');
+	fill_twins($c);
 	$c->sql(1, q{SELECT quantadb_set('max_lag_on_failover', '64MB')});
 	$self->{contents} = $c->sql(1, $contents);
 	return;
@@ -150,6 +194,15 @@ sub check_contents
 sub check_updates
 {
 	my ($self, $c, $i) = @_;
+	check_twins($c, $i, "a table of $self->{version} has the rows of heap");
+	change_twins($c, $i, 'SELECT FROM TWIN WHERE id % 3 = 0 FOR SHARE; UPDATE TWIN SET k = id WHERE id % 4 = 0',
+		'DELETE FROM TWIN WHERE id % 7 = 0',
+		'INSERT INTO TWIN SELECT generate_series(1, 2100, 5) ON CONFLICT (id) DO UPDATE SET n = TWIN.n + TWIN.k');
+	for my $vacuum ('VACUUM', 'VACUUM FULL')
+	{
+		$c->sql($i, "$vacuum twin_quantadb");
+		check_twins($c, $i, "it has them after changes and $vacuum");
+	}
 	$c->sql($i, q{UPDATE dense SET t = 'new' WHERE x % 3 = 0});
 	return is($c->sql($i, q{SELECT * FROM quantadb_check('dense')}), '', 'its table is sound after updates');
 }
