@@ -10,6 +10,8 @@
  * check the first page of that file, and raise an error if it belongs to the
  * other access method.  The check runs before the next query, and at the
  * latest before commit.  It opens no table in a database that has none of ours.
+ * It also stops a library that creates a table with the default access method
+ * and fills it with heap's functions, as TimescaleDB's compression does.
  *
  * Extensions that access their own tables with heap functions need heap
  * tables.  Tables created by an extension script therefore use heap unless the
@@ -49,6 +51,9 @@ static ProcessUtility_hook_type prev_process_utility = NULL;
  * transaction memory.
  */
 static List *changed = NIL;
+
+/* Those of ours that had no page when they were checked.  The commit checks them again. */
+static List *still_empty = NIL;
 
 static void on_transaction(XactEvent event, void *arg);
 
@@ -161,8 +166,8 @@ needs_check(Oid relid)
 	return needs;
 }
 
-/* Heap pages have no special space, while ours always do. */
-static void
+/* Heap pages have no special space, while ours always do.  Returns false if the file has no page. */
+static bool
 check_file(Relation rel)
 {
 	bool		ours = qdb_is_our_table(rel);
@@ -185,27 +190,39 @@ check_file(Relation rel)
 					 errdetail("This transaction assigned the table a file in the format of access method %s.", ours ? "heap" : "quantadb"),
 					 errhint("When using a tool that rebuilds the table, set default_table_access_method to the table's access method. Alternatively, use VACUUM FULL or CLUSTER.")));
 		if (!empty)
-			break;
+			return true;
 		CHECK_FOR_INTERRUPTS();
 	}
+	return false;
 }
 
+static void
+check_table(Oid relid)
+{
+	Relation	rel = needs_check(relid) ? RelationIdGetRelation(relid) : NULL;
+
+	if (!RelationIsValid(rel))
+		return;
+	if (!check_file(rel) && qdb_is_our_table(rel))
+	{
+		MemoryContext caller = MemoryContextSwitchTo(TopTransactionContext);
+
+		still_empty = lappend_oid(still_empty, relid);
+		MemoryContextSwitchTo(caller);
+	}
+	RelationClose(rel);
+}
+
+/* A table stays in the list if its check fails, because a subtransaction can catch the error. */
 static void
 check_changes(void)
 {
 	while (changed != NIL)
 	{
-		Oid			relid = llast_oid(changed);
-		Relation	rel;
+		int			last = list_length(changed) - 1;
 
-		changed = list_delete_last(changed);
-		if (!needs_check(relid))
-			continue;
-		rel = RelationIdGetRelation(relid);
-		if (!RelationIsValid(rel))
-			continue;
-		check_file(rel);
-		RelationClose(rel);
+		check_table(llast_oid(changed));
+		changed = list_delete_nth_cell(changed, last);
 	}
 }
 
@@ -213,9 +230,14 @@ static void
 on_transaction(XactEvent event, void *arg)
 {
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	{
 		check_changes();
+		changed = still_empty;
+		still_empty = NIL;
+		check_changes();
+	}
 	else
-		changed = NIL;
+		changed = still_empty = NIL;
 }
 
 static void

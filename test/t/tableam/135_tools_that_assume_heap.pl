@@ -88,7 +88,7 @@ like(eval { $p->do("ALTER TABLE notes SET ACCESS METHOD $am"); 'converted' } // 
 $p->do('ALTER TABLE notes SET ACCESS METHOD heap');
 
 # ---- apply workers ----
-my $worker = compile('slot_worker');
+my $worker = compile('assumes_heap');
 $p->do("CREATE FUNCTION run_worker(text, text, regclass) RETURNS void LANGUAGE c AS '$worker'");
 $p->do(q{SELECT pg_replication_origin_create('elsewhere')});
 sub worker_says
@@ -102,6 +102,11 @@ my $origin = q{SELECT pg_replication_origin_session_setup('elsewhere')};
 like(worker_says($origin, "rows_$am"), qr/ERROR: .*cannot apply changes with/, 'an apply worker gets an error');
 like(worker_says($origin, 'rows_heap'), qr/has its slot/, 'but not for a heap table');
 like(worker_says('SELECT', "rows_$am"), qr/has its slot/, 'nor does another worker');
+
+# ---- a new table that a library fills with heap's functions ----
+$p->do("CREATE FUNCTION insert_as_heap(regclass) RETURNS void LANGUAGE c AS '$worker'");
+like(eval { $p->do(q{CREATE TABLE filled (x int); SELECT insert_as_heap('filled')}); 'committed' } // $p->errstr,
+	qr/does not match the table's access method/, 'a new table with heap pages is not committed');
 
 $p->disconnect;
 done_testing();

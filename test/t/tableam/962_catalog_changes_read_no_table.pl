@@ -55,6 +55,8 @@ like(error_of(swap('plain', 'ours') . '; DROP TABLE ours'), $mismatch, 'a swap w
 like(error_of(q{UPDATE pg_class SET relam = 2 WHERE relname = 'ours'}), $mismatch, 'so is another method for a file');
 like(error_of('GRANT SELECT ON plain, ours TO PUBLIC; ' . swap('plain', 'ours')),
 	$mismatch, 'and a swap after another change');
+my $caught = q{DO 'BEGIN EXECUTE ''SELECT''; EXCEPTION WHEN feature_not_supported THEN NULL; END'};
+like(error_of(swap('plain', 'ours') . "; $caught; $caught"), $mismatch, 'and one whose errors have been caught');
 
 $_->disconnect for $admin, $app;
 done_testing();

@@ -1,9 +1,11 @@
 /*
- * slot_worker.c
- *		A background worker that runs some SQL, and then creates a slot for a table, as pglogical's apply worker does.
+ * assumes_heap.c
+ *		A background worker that runs some SQL, and then creates a slot for a table, as pglogical's apply worker does,
+ *		and a function that calls heap_insert() for any table, as TimescaleDB's compression does.
  */
 #include "postgres.h"
 
+#include "access/heapam.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -15,6 +17,7 @@
 
 PG_MODULE_MAGIC;
 PG_FUNCTION_INFO_V1(run_worker);
+PG_FUNCTION_INFO_V1(insert_as_heap);
 
 PGDLLEXPORT void worker_main(Datum table);
 
@@ -51,5 +54,16 @@ run_worker(PG_FUNCTION_ARGS)
 	if (!RegisterDynamicBackgroundWorker(&worker, &handle))
 		elog(ERROR, "could not start the worker");
 	WaitForBackgroundWorkerShutdown(handle);
+	PG_RETURN_VOID();
+}
+
+/* insert_as_heap(table regclass) inserts a null into a table of one column. */
+Datum
+insert_as_heap(PG_FUNCTION_ARGS)
+{
+	Relation	table = table_open(PG_GETARG_OID(0), RowExclusiveLock);
+
+	simple_heap_insert(table, heap_form_tuple(RelationGetDescr(table), (Datum[]) {0}, (bool[]) {true}));
+	table_close(table, NoLock);
 	PG_RETURN_VOID();
 }
