@@ -30,6 +30,9 @@ extern char *qdb_load_config(const QdbConfigVersion *version);
 /* Removes the texts that can no longer become the cluster's. */
 extern void qdb_prune_configs(const QdbConfigVersion *current);
 
+/* Durably renames a file whose contents are durable.  Both paths name a directory.  Logs a failure. */
+extern bool qdb_rename_synced_file(const char *from, const char *to);
+
 /* ---- validate.c ---- */
 
 /* Raises an error if the parameter must not be set or reset for the whole cluster. */

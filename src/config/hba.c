@@ -151,7 +151,7 @@ qdb_install_rules(const char *rules)
 	if (strstr(old, QDB_HBA_MARKER) == NULL)
 		write_beside(psprintf("%s.unshared", path), old);
 	candidate = write_candidate(rules);
-	if (durable_rename(candidate, path, LOG) == 0)
+	if (qdb_rename_synced_file(candidate, path))
 		return;
 	(void) unlink(candidate);
 	ereport(ERROR, (errcode(ERRCODE_IO_ERROR), errmsg("could not replace file \"%s\"", path)));

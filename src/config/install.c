@@ -26,7 +26,6 @@
 
 /* The texts whose installation has begun since then.  Some of their parameters may be in the file. */
 #define BEGUN_FILE		QDB_DIR "/config.begun"
-#define AUTO_TEMP_FILE	QDB_DIR "/config.auto"
 
 /* Returns NULL, after logging it, if the file exists but cannot be read. */
 static char *
@@ -41,19 +40,15 @@ read_or_empty(const char *path)
 	return text;
 }
 
-/* An installation takes about twenty syncs, at the same time on all members. */
+/*
+ * All members install at the same time, and answer no heartbeat meanwhile.  So the syncs are as few as possible, and
+ * the others hear of this member in between.
+ */
 static bool
 write_file(const char *path, const char *text)
 {
 	qdb_show_life();
 	return qdb_write_file(path, text, strlen(text));
-}
-
-static bool
-rename_file(const char *from, const char *to)
-{
-	qdb_show_life();
-	return durable_rename(from, to, LOG) == 0;
 }
 
 char *
@@ -143,8 +138,7 @@ rewrite_auto_file(const char *text, const char *installed, const char *begun)
 
 	if (!build_auto_file(text, installed, begun, &contents))
 		return false;
-	return contents == NULL ||
-		(write_file(AUTO_TEMP_FILE, contents) && rename_file(AUTO_TEMP_FILE, PG_AUTOCONF_FILENAME));
+	return contents == NULL || write_file(PG_AUTOCONF_FILENAME, contents);
 }
 
 static void
@@ -196,7 +190,10 @@ qdb_install_config(const char *text)
 char *
 qdb_mark_config_installed(const char *text)
 {
-	if (write_file(BEGUN_FILE, text) && rename_file(BEGUN_FILE, INSTALLED_FILE))
+	const char *begun = read_or_empty(BEGUN_FILE);
+
+	if (((begun != NULL && strcmp(begun, text) == 0) || write_file(BEGUN_FILE, text)) &&
+		qdb_rename_synced_file(BEGUN_FILE, INSTALLED_FILE))
 		return NULL;
 	return pstrdup("could not write file \"" INSTALLED_FILE "\"");
 }

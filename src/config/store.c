@@ -72,3 +72,17 @@ qdb_prune_configs(const QdbConfigVersion *current)
 			qdb_discard_file(dir.path);
 	}
 }
+
+/* durable_rename() would take four syncs. */
+bool
+qdb_rename_synced_file(const char *from, const char *to)
+{
+	char	   *directory = pstrdup(to);
+
+	get_parent_directory(directory);
+	if (rename(from, to) == 0)
+		return fsync_fname_ext(directory, true, false, LOG) == 0;
+	ereport(LOG, (errcode_for_file_access(),
+				  errmsg("[cluster] could not rename file \"%s\" to \"%s\": %m", from, to)));
+	return false;
+}

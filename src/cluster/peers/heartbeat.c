@@ -213,12 +213,14 @@ qdb_send_heartbeat_now(uint64 member)
 void
 qdb_show_life(void)
 {
+	uint64		epoch = qdb_lease_request();
+
 	for (int i = 0; i < QDB_MAX_MEMBERS; i++)
 	{
 		QdbPeer    *peer = qdb_mesh_slot(i);
 
 		if (peer->member != 0 && peer->out_up)
-			send_heartbeat(peer, 0, 0, qdb_now_us());
+			send_heartbeat(peer, epoch == 0 ? 0 : QDB_BEAT_FOLLOW_REQUEST, epoch, qdb_now_us());
 	}
 }
 

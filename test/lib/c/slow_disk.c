@@ -2,7 +2,7 @@
  * slow_disk.c
  *		For tests, by LD_PRELOAD: fsync and fdatasync of files below the server's
  *		data directory do not end while a file "stall_disk" is in it.
- *		With a file "slow_disk", each takes 200 ms.
+ *		With a file "slow_disk", each takes 250 ms.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -29,7 +29,7 @@ stall(int fd)
 	while (access("stall_disk", F_OK) == 0)
 		usleep(10000);
 	if (access("slow_disk", F_OK) == 0)
-		usleep(200000);
+		usleep(250000);
 }
 
 int

@@ -48,14 +48,13 @@ sub reason_is
 
 # ---- a disk that is only slow ----
 
-# The syncs that install a configuration together take longer than this timeout.
-$c->sql($p, q{SELECT quantadb_set('failover_timeout', '3s')});
+# Sixteen syncs in one turn of the coordinator would outlast the lease.
 my $slow = $c->node($p)->{data} . '/slow_disk';
 QuantaCluster::append_file($slow, '');
 $c->sql($p, q{SELECT quantadb_alter_system('work_mem', '5MB')});
 unlink $slow or die "$slow: $!";
 is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), 1, 'a change of the configuration causes no failover');
-$c->sql($p, q{SELECT quantadb_set('failover_timeout', '6s')});
+unlike($c->log_of($p), qr/primary is fenced/, 'and no fence');
 
 # ---- a disk that finishes no write ----
 
