@@ -7,7 +7,8 @@
  * settings would also apply to a primary, so a worker runs the same algorithm with its own, while replay is behind.
  *
  * The worker must not write to a file that has been replaced (postgres.md 179).  It answers signal barriers, as the
- * background writer does, and has files open only during one short round.  No promotion waits for it.
+ * background writer does, and has files open only during one short round.  A promotion does not wait for its
+ * exit, but replay can wait for a buffer that it is writing.
  *
  * Process: quantadb cleaner, which the startup process starts.
  *
@@ -112,6 +113,7 @@ qdb_cleaner_main(Datum arg)
 	int64		reported_us = worked_us;
 
 	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGUSR1, procsignal_sigusr1_handler);
 	qdb_answer_barriers();
 	BackgroundWorkerUnblockSignals();
@@ -126,7 +128,8 @@ qdb_cleaner_main(Datum arg)
 	{
 		int			written = qdb_replay_is_behind(GetXLogReplayRecPtr(NULL)) ? clean_one_round(&writeback) : 0;
 
-		if (!RecoveryInProgress() || slots_are_scarce(now))
+		/* After a reload, the startup process decides whether the worker is still wanted. */
+		if (!RecoveryInProgress() || slots_are_scarce(now) || ConfigReloadPending)
 			break;
 		if (written > 0)
 			worked_us = now;
