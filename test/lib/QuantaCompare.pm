@@ -62,6 +62,12 @@ sub start_writers
 	}
 }
 
+sub signal_writers
+{
+	my ($self, $signal) = @_;
+	return kill $signal, @writers;
+}
+
 sub stop_writers
 {
 	for my $pid (splice @writers)

@@ -70,7 +70,11 @@ sub upgrade
 		{
 			$c->becomes(sub { QuantaRelease::cluster_version($c, 3) }, 6,
 				"$order: with one member upgraded, it has version 6");
+
+			# A write that reaches the new primary before the router does would prevent the replay.
+			$c->signal_writers('STOP');
 			sessions_move($c, $order);
+			$c->signal_writers('CONT');
 		}
 
 		# The majority runs the old release at first and the new one later.  Elections must work in both cases.
