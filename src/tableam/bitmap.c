@@ -30,7 +30,7 @@ list_bitmap_rows(QdbScan *scan, QdbView *view, const OffsetNumber *offs, int n)
 		{
 			OffsetNumber off = offs[i];
 
-			if (qdb_search_chain(view, &off, snapshot, &row, NULL, true))
+			if (qdb_search_chain(view, &off, snapshot, &row))
 				scan->rows[scan->nrows++] = off;
 		}
 		return;

@@ -151,7 +151,7 @@ check_block(TM_IndexDeleteOp *op, Relation rel, Snapshot snapshot, int *i, Trans
 		check_entry(op, &view, d);
 		if (!status->knowndeletable)
 		{
-			if (qdb_search_chain(&view, &off, snapshot, &row, NULL, true))
+			if (qdb_search_chain(&view, &off, snapshot, &row))
 				continue;
 			status->knowndeletable = true;
 			space += status->freespace;

@@ -152,39 +152,71 @@ corrupt(const QdbView *view, OffsetNumber off, const char *what)
 			 errdetail("%s", what)));
 }
 
-/*
- * Copies the entries of this page from its overflow page.  The data page is
- * locked, and they change only under its exclusive lock, so the copy stays
- * right as long as the lock is held.
- */
-static pg_noinline void
-load_overflow(QdbView *view)
+/* Returns the view's overflow page with a share lock. */
+static inline Buffer
+lock_overflow(QdbView *view)
 {
 	BlockNumber blk = QdbPageSpecial(view->page)->overflow;
-	BlockNumber owner = view->blk;
-	QdbXact    *copy;
-	Buffer		buf;
-	Page		page;
-	bool		valid;
+	Buffer	   *pin = view->overflow_pin;
+	Buffer		buf = pin != NULL ? *pin : InvalidBuffer;
 
 	if (blk == InvalidBlockNumber || blk == view->blk)
 		corrupt(view, InvalidOffsetNumber, "The overflow page of the row is invalid.");
-	copy = palloc((QDB_OVERFLOW_ENTRIES + 1) * sizeof(QdbXact));
-	buf = qdb_read_buffer(view->rel, blk, NULL);
-	LockBuffer(buf, BUFFER_LOCK_SHARE);
-	page = BufferGetPage(buf);
-	valid = QdbPageIsOverflow(page);
-	for (int i = 1; i <= QDB_OVERFLOW_ENTRIES; i++)
+	if (buf == InvalidBuffer || BufferGetBlockNumber(buf) != blk)
 	{
-		const QdbOverflowEntry *entry = QdbPageOverflow(page, i);
-
-		if (entry->blk == owner && valid)
-			copy[i] = entry->x;
-		else
-			copy[i].xid = InvalidTransactionId;
+		buf = ReleaseAndReadBuffer(buf, view->rel, blk);
+		if (pin != NULL)
+			*pin = buf;
+		qdb_page_check(view->rel, buf);
 	}
-	view->overflow = copy;
-	UnlockReleaseBuffer(buf);
+	LockBuffer(buf, BUFFER_LOCK_SHARE);
+	return buf;
+}
+
+/*
+ * Copies entries of this page from its overflow page into "to".  The data page
+ * is locked, and they change only under its exclusive lock, so the copy stays
+ * right as long as the lock is held.
+ */
+static inline void
+copy_overflow(QdbView *view, int from, int count, QdbXact *to)
+{
+	Buffer		buf = lock_overflow(view);
+	Page		page = BufferGetPage(buf);
+	bool		valid = QdbPageIsOverflow(page);
+
+	for (int i = 0; i < count; i++)
+	{
+		const QdbOverflowEntry *entry = QdbPageOverflow(page, from + i);
+
+		if (entry->blk == view->blk && valid)
+			to[i] = entry->x;
+		else
+			to[i].xid = InvalidTransactionId;
+	}
+	LockBuffer(buf, BUFFER_LOCK_UNLOCK);
+	if (view->overflow_pin == NULL)
+		ReleaseBuffer(buf);
+}
+
+static pg_noinline QdbXact *
+overflow_entry(QdbView *view, int i)
+{
+	if (view->first_number == 0 && view->overflow == NULL)
+	{
+		copy_overflow(view, i, 1, &view->first);
+		view->first_number = i;
+	}
+	if (i == view->first_number)
+		return &view->first;
+	if (view->overflow == NULL)
+	{
+		QdbXact    *copy = palloc((QDB_OVERFLOW_ENTRIES + 1) * sizeof(QdbXact));
+
+		copy_overflow(view, 1, QDB_OVERFLOW_ENTRIES, copy + 1);
+		view->overflow = copy;
+	}
+	return &view->overflow[i];
 }
 
 static void
@@ -202,9 +234,7 @@ find_xx(QdbView *view, OffsetNumber off, QdbRow *row)
 	{
 		if (i > QDB_OVERFLOW_ENTRIES)
 			corrupt(view, off, "The overflow entry of the row does not exist.");
-		if (view->overflow == NULL)
-			load_overflow(view);
-		row->xx = &view->overflow[i];
+		row->xx = overflow_entry(view, i);
 		if (row->xx->xid == InvalidTransactionId)
 			corrupt(view, off, "The overflow entry of the row is unused or belongs to another row.");
 		return;
