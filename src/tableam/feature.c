@@ -42,6 +42,8 @@ static const QdbTableRecords table_records = {
 
 const QdbFeature qdb_tableam_feature = {
 	.install = qdb_table_install_hooks,
+	.shmem_request = qdb_overflow_shmem_request,
+	.shmem_startup = qdb_overflow_shmem_startup,
 	.install_for_pg_upgrade = qdb_table_install_hooks,
 	.table_records = &table_records,
 	.page_has_writer = page_has_writer,

@@ -24,6 +24,10 @@ extern const char *qdb_table_identify(uint8 info);
 extern void qdb_table_mask(char *pagedata, BlockNumber blkno);
 extern void qdb_table_decode(struct LogicalDecodingContext *ctx, struct XLogRecordBuffer *buf);
 
+/* Shared memory of overflow.c. */
+extern void qdb_overflow_shmem_request(void);
+extern void qdb_overflow_shmem_startup(void);
+
 /* Refuses publications of such tables. */
 extern void qdb_table_install_hooks(void);
 
