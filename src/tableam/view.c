@@ -189,18 +189,21 @@ copy_overflow(QdbView *view, int from, int count, QdbXact *to)
 	{
 		const QdbOverflowEntry *entry = QdbPageOverflow(page, from + i);
 
+		to[i].xid = InvalidTransactionId;
 		if (entry->blk == view->blk && valid)
+		{
 			to[i] = entry->x;
-		else
-			to[i].xid = InvalidTransactionId;
+			qdb_recall_commit(&to[i]);
+		}
 	}
 	LockBuffer(buf, BUFFER_LOCK_UNLOCK);
 	if (view->overflow_pin == NULL)
 		ReleaseBuffer(buf);
 }
 
-static pg_noinline QdbXact *
-overflow_entry(QdbView *view, int i)
+/* The view's copy of an entry.  Its xid is invalid if the entry is not one of this page. */
+pg_noinline QdbXact *
+qdb_overflow_entry(QdbView *view, int i)
 {
 	if (view->first_number == 0 && view->overflow == NULL)
 	{
@@ -234,7 +237,7 @@ find_xx(QdbView *view, OffsetNumber off, QdbRow *row)
 	{
 		if (i > QDB_OVERFLOW_ENTRIES)
 			corrupt(view, off, "The overflow entry of the row does not exist.");
-		row->xx = overflow_entry(view, i);
+		row->xx = qdb_overflow_entry(view, i);
 		if (row->xx->xid == InvalidTransactionId)
 			corrupt(view, off, "The overflow entry of the row is unused or belongs to another row.");
 		return;
