@@ -74,6 +74,30 @@ old_reader('new rows frozen', q{INSERT INTO q SELECT i, i, 'new' FROM generate_s
 old_reader('new rows on a full page, cooled', (map { "INSERT INTO q SELECT i, i, 'more' FROM generate_series($_, $_ + 39) i" } map { 1000 + 40 * $_ } 0 .. 30), 'VACUUM q');
 ok(old_reader('rows inserted by a transaction that rolled back', 'BEGIN', q{INSERT INTO q VALUES (5000, 1, 'x')}, 'ROLLBACK', 'VACUUM q'),
 	'and needs no conflict');
+
+# A new session, because one that has caused a conflict may cool up to its horizon.
+$p->do(q{CREATE TABLE parent AS SELECT generate_series(1, 200) id, repeat('p', 100) v; CREATE TABLE log (i int, v text)});
+$p->do('CREATE TABLE ahead (i int, v text); CREATE TABLE locked (id int, v text)');
+sub one_by_one { my ($sql) = @_; return "DO 'BEGIN FOR i IN 1..200 LOOP $sql; COMMIT; END LOOP; END'" }
+my $insert = one_by_one(q{INSERT INTO log VALUES (i, repeat(''l'', 100))});
+for my $case (
+	[ 'single-row inserts', $insert ],
+	[ 'row locks', 'INSERT INTO locked TABLE parent', one_by_one('PERFORM FROM locked WHERE id = i FOR SHARE') ],
+	[ 'inserts that leave entries unused', (map { "INSERT INTO ahead VALUES ($_)" } 1 .. 5),
+		'INSERT INTO ahead SELECT * FROM parent' ])
+{
+	my ($name, @sql) = @$case;
+	caught_up();
+	$p = $t->connect_to(1);
+	ok(old_reader($name, @sql), 'and cancel no query');
+}
+if ($QuantaTable::am eq 'quantadb')
+{
+	my $cold = q{SELECT count(*) FROM quantadb_page_items('log', 0) WHERE inserter = 0};
+	$p->do($_) for 'TRUNCATE log', one_by_one(q{INSERT INTO log VALUES (i, repeat(''l'', 100));
+		UPDATE parent SET v = v WHERE id = 1});
+	cmp_ok(QuantaTable::value($p, $cold), '>', 50, 'inserts cool what the updates of their session have made conflicts for');
+}
 is(conflicts('bufferpin'), 0, 'still no conflict over a pin');
 
 # ---- everything that writes WAL, replayed and compared page by page ----

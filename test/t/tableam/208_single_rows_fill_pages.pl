@@ -1,6 +1,6 @@
-# Transactions that insert one row each fill pages as densely as a bulk load, without showing a
-# row to a snapshot that must not see it, and their WAL replays to the same pages.  Sorts return
-# rows of every layout unchanged.
+# If there can be no standby, transactions that insert one row each fill pages as densely as a bulk
+# load, without showing a row to a snapshot that must not see it, and their WAL replays to the same
+# pages.  Sorts return rows of every layout unchanged.
 use strict;
 use warnings;
 use QuantaTable;
@@ -8,7 +8,8 @@ use Test::More;
 
 plan skip_all => 'about the pages of quantadb' if $QuantaTable::am ne 'quantadb';
 
-my $t = QuantaTable->server(conf => "wal_consistency_checking = 'quantadb'\ncheckpoint_timeout = 1h\n");
+my $t = QuantaTable->server(conf => "wal_consistency_checking = 'quantadb'\ncheckpoint_timeout = 1h
+wal_level = minimal\nmax_wal_senders = 0\n");
 my $c = $t->{c};
 my ($p, $q) = map { $t->connect_to } 1 .. 2;
 sub value { return QuantaTable::value($p, @_) }
