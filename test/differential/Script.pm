@@ -17,7 +17,7 @@ use strict;
 use warnings;
 
 my @profiles = qw(tiny tiny full full toast);
-my ($profile, $ids, %session, $gid);
+my ($profile, $ids, $narrow_ids, %session, $gid);
 
 sub one { return $_[int rand @_] }
 sub chance { return rand() < $_[0] }
@@ -172,6 +172,25 @@ sub excluded
 		1 => sprintf("UPDATE e SET r = '[%d,%d)' WHERE id = %d", $x, $x + 2, id()), 1 => sprintf('DELETE FROM e WHERE id = %d', id()));
 }
 
+# Many changes of the narrow table, each in a subtransaction.  A page has at most 254 transaction entries, and a few
+# such statements use them up.  Each session has rows of its own, spread over all pages, so that none waits halfway.
+sub narrow
+{
+	my ($me) = @_;
+	my $id = sprintf '(%d + i * %d) %% %d * 4 + %d', rand 1000, one(1, 1, 7, 53), $narrow_ids / 4, $me->{number} - 1;
+	my $lock = "PERFORM FROM n WHERE id = $id FOR " . one('UPDATE', 'SHARE', 'KEY SHARE');
+	my $update = "UPDATE n SET k = k + 1 WHERE id = $id";
+	my $change = weighted(
+		3 => $update, 1 => $lock, 2 => "$lock; $update", 1 => "DELETE FROM n WHERE id = $id",
+		3 => "INSERT INTO n VALUES ($id, 0) ON CONFLICT (id) DO UPDATE SET k = n.k + 1",
+		1 => "UPDATE n SET k = k + 1, w = CASE WHEN w IS NULL THEN i END WHERE id = $id");
+	my ($count, $undone) = (one(5, 60, 150), one(3, 10, 1000));
+	return "DO 'BEGIN FOR i IN 1..$count LOOP BEGIN $change; PERFORM 1 / (i % $undone); "
+	  . "EXCEPTION WHEN division_by_zero THEN NULL; END; END LOOP; END'";
+}
+
+sub narrow_query { return "SELECT * FROM every_way('SELECT n::text FROM n WHERE id >= 0')" }
+
 sub query
 {
 	my $where = condition();
@@ -219,7 +238,7 @@ sub temporary
 sub maintenance
 {
 	my ($options) = @_;
-	my $t = one(qw(t t t c p e audit));
+	my $t = one(qw(t t t c p e audit n n));
 	return weighted(8 => "VACUUM (TRUNCATE false) $t", ($options->{freeze} ? 4 : 0) => "VACUUM (FREEZE, TRUNCATE false) $t", 3 => "ANALYZE $t", 2 => "VACUUM (INDEX_CLEANUP on, TRUNCATE false) $t",
 		1 => "REINDEX TABLE t", 1 => 'CREATE INDEX IF NOT EXISTS extra ON t (' . one('k, u', 'b', 'd', 'length(v)') . ')', 1 => 'DROP INDEX IF EXISTS extra',
 		0.3 => 'CREATE INDEX CONCURRENTLY IF NOT EXISTS extra ON t (' . one('k', 'c') . ')', 0.3 => 'REINDEX INDEX CONCURRENTLY t_pkey',
@@ -270,6 +289,7 @@ sub step
 	return weighted(
 		6 => \&insert, 8 => \&update, 3 => sub { 'DELETE FROM t WHERE ' . range('') . one('', ' RETURNING id, k') },
 		2 => \&merge, 3 => \&child, 2 => \&partition, 1 => \&excluded, 6 => \&query, 4 => \&lock_rows,
+		($narrow_ids ? 5 : 0) => sub { narrow($me) }, ($narrow_ids ? 1 : 0) => \&narrow_query,
 		($options->{cursors} && $me->{in} ? 3 : 0) => sub { cursor($me) }, 0.7 => \&temporary,
 		($me->{in} ? 0.1 : 2) => sub { maintenance($options) },
 		($me->{in} ? 2 : 0.02) => sub { savepoint($me) },
@@ -293,6 +313,9 @@ sub setup
 		'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (5) TO (10) WITH (autovacuum_enabled = off)',
 		'CREATE TABLE p2 PARTITION OF p DEFAULT WITH (autovacuum_enabled = off)',
 		'CREATE TABLE e (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&) ' . one('', 'DEFERRABLE INITIALLY DEFERRED') . ') WITH (autovacuum_enabled = off)');
+	push @sql, 'CREATE TABLE n (id int PRIMARY KEY, k int, w ' . one(qw(int2 int8)) . ') WITH (autovacuum_enabled = off)',
+	  'INSERT INTO n SELECT i, 0, ' . one('NULL', 'i') . " FROM generate_series(1, $narrow_ids * 3 / 4) i";
+	push @sql, 'CREATE INDEX n_k ON n (k)' if chance(0.3);
 	push @sql, 'CREATE INDEX t_k ON t ' . one('', '', 'USING hash ', 'USING brin ') . '(k)' if chance(0.6);
 	push @sql, 'CREATE INDEX t_v ON t (left(v, 20)) WHERE k > 5' if chance(0.4);
 	push @sql, 'CREATE INDEX t_g ON t USING gin (g)' if chance(0.3);
@@ -321,12 +344,26 @@ sub setup
 	return \@sql;
 }
 
+# One more session keeps its snapshot for most of the script, and reads with it now and then.  It releases its table
+# locks at once, so that it holds up nothing but CREATE INDEX CONCURRENTLY, whose steps go.
+sub add_long_reader
+{
+	my ($steps, $reader) = @_;
+	my @read = map { [ $reader, $_ ] } 'SAVEPOINT reads', narrow_query(),
+	  "SELECT * FROM every_way('SELECT t::text FROM t WHERE id > 0')", 'ROLLBACK TO reads';
+	my @during = grep { $_->[1] !~ /INDEX CONCURRENTLY/ } splice @$steps, 0, @$steps * (0.6 + rand 0.4);
+	unshift @$steps, [ $reader, 'BEGIN ISOLATION LEVEL REPEATABLE READ' ], [ $reader, 'SELECT 1' ],
+	  (map { ($_, chance(0.03) ? @read : ()) } @during), @read, [ $reader, 'COMMIT' ];
+	return;
+}
+
 sub generate
 {
 	my ($seed, %args) = @_;
 	srand $seed;
 	$profile = one(@profiles);
 	$ids = $profile eq 'tiny' ? 12 : $profile eq 'full' ? one(40, 150, 400) : 15;
+	$narrow_ids = $profile eq 'tiny' ? 0 : one(400, 800);
 	%session = ();
 	$gid = { last => 0, open => [] };
 	my $sessions = one(1, 3, 3, 4);
@@ -338,8 +375,9 @@ sub generate
 	for (1 .. $args{steps} || 120)
 	{
 		my $s = 1 + int rand $sessions;
-		push @steps, [ $s, step($session{$s} ||= { in => 0 }, \%options) ];
+		push @steps, [ $s, step($session{$s} ||= { in => 0, number => $s }, \%options) ];
 	}
+	add_long_reader(\@steps, ++$sessions) if $narrow_ids && chance(0.75);
 	return { seed => $seed, profile => $profile, sessions => $sessions, setup => $setup, steps => \@steps };
 }
 

@@ -11,7 +11,7 @@ use warnings;
 use DBI;
 use Time::HiRes qw(time sleep);
 
-my @tables = qw(t c audit p0 p1 p2 e mark);
+my @tables = qw(t c audit p0 p1 p2 e n mark);
 my $patience = 60;
 
 # new(connection to the source, host, port, db, subscriber => its port, tamper)
