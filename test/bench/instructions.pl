@@ -10,12 +10,18 @@ use Test::More;
 plan skip_all => 'valgrind is not installed' unless -x '/usr/bin/valgrind';
 
 sub often { my ($sql) = @_; return (3000, "DO 'BEGIN FOR i IN 1..3000 LOOP $sql; COMMIT; END LOOP; END'") }
-my $c = QuantaCluster->new(n => 1, conf => "shared_buffers = 128MB\nwork_mem = 64MB\njit = off\nfsync = off\nautovacuum = off\n");
+my $c = QuantaCluster->new(n => 1, conf => "shared_buffers = 128MB\nwork_mem = 64MB\njit = off\nfsync = off\nautovacuum = off
+max_prepared_transactions = 1\n");
 my @cases = (
 	[ 'COPY, a row', 40000, "COPY plain FROM '$c->{dir}/rows'" ],
 	[ 'insertion of one row', often('INSERT INTO history VALUES (i, i, i, now())') ],
 	[ 'update by key', often('UPDATE keyed SET balance = balance + 1 WHERE id = i * 7919 % 40000 + 1') ],
 	[ 'update of one of ten rows', often('UPDATE few SET balance = balance + 1 WHERE id = i % 10 + 1') ],
+
+	# A prepared transaction stands in for the long reader, because this server has only one session.
+	[ 'update of a narrow row in a subtransaction, old snapshot', 3000,
+		"BEGIN; SELECT pg_current_xact_id(); PREPARE TRANSACTION 'old'\n" . (often('BEGIN UPDATE narrow ' .
+		'SET balance = balance + 1 WHERE id = i * 7919 % 4000 + 1; EXCEPTION WHEN OTHERS THEN RAISE; END'))[1] ],
 	[ 'index lookup', often('PERFORM balance FROM keyed WHERE id = i * 7919 % 40000 + 1') ],
 	[ 'aggregate, a row', 40000, 'SELECT branch, sum(balance), max(id), count(filler) FROM plain GROUP BY 1' ],
 	[ 'count(*), a row', 40000, 'SELECT count(*) FROM plain' ],
@@ -30,8 +36,9 @@ $c->sql(1, "SET search_path = $_; SET default_table_access_method = $_;
 	CREATE TABLE plain AS SELECT id, 1 branch, 0 balance, ''::char(84) filler FROM generate_series(1, 40000) id;
 	CREATE TABLE keyed AS TABLE plain; ALTER TABLE keyed ADD PRIMARY KEY (id);
 	CREATE TABLE updated AS TABLE plain; CREATE TABLE few AS SELECT id, balance FROM plain WHERE id <= 10;
+	CREATE TABLE narrow AS SELECT id, balance FROM plain WHERE id <= 4000; ALTER TABLE narrow ADD PRIMARY KEY (id);
 	CREATE TABLE history (a int, b int, c int, at timestamp); COPY plain TO '$c->{dir}/rows';
-	VACUUM ANALYZE plain, keyed, updated, few; UPDATE updated SET balance = 1 WHERE id % 2 = 0") for qw(heap quantadb);
+	VACUUM ANALYZE plain, keyed, updated, few, narrow; UPDATE updated SET balance = 1 WHERE id % 2 = 0") for qw(heap quantadb);
 $c->stop(1);
 
 sub instructions

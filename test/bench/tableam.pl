@@ -3,17 +3,21 @@
 #
 # QUANTADB_BENCH_PARTS selects among these parts; QUANTADB_BENCH_SCALE is pgbench's scale.
 #
+#	counts	Pages, WAL and instructions of several workloads; see Storage/Counts.pm.
 #	warm	The tables fit into shared_buffers.  With synchronous_commit off, speed is that of
 #		the access method, not of the disk.
 #	cold	Neither the server nor the system has the tables in memory.
 #	large	pgbench's heap tables and indexes are four times the size of shared_buffers.
 use strict;
 use warnings;
+use FindBin;
+use lib $FindBin::Bin;
 use DBI;
 use List::Util qw(pairs pairkeys sum);
 use QuantaBench qw(children_named median);
 use QuantaCluster;
 use QuantaRounds qw(setting target);
+use Storage::Counts;
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -21,8 +25,15 @@ my $runs = setting(RUNS => 5, 3);
 my $seconds = setting(SECONDS => 3, 1);
 my $scale = setting(SCALE => 10, 5);
 my $subject = $ENV{QUANTADB_BENCH_SUBJECT} || 'quantadb';
-my %part = map { $_ => 1 } split ' ', $ENV{QUANTADB_BENCH_PARTS} || 'warm cold large';
-BAIL_OUT("there is no part \"$_\"; there are warm, cold and large") for grep { !/^(warm|cold|large)$/ } keys %part;
+my %part = map { $_ => 1 } split ' ', $ENV{QUANTADB_BENCH_PARTS} || 'counts warm cold large';
+BAIL_OUT("there is no part \"$_\"; there are counts, warm, cold and large")
+  for grep { !/^(counts|warm|cold|large)$/ } keys %part;
+Storage::Counts::run() if delete $part{counts};
+if (!%part)
+{
+	done_testing();
+	exit;
+}
 my $bindir = $ENV{PG_BINDIR};
 my @sides = qw(base subject);
 my %am = (base => 'heap', subject => $subject);
@@ -127,6 +138,21 @@ sub lookups
 	return $n / $t;
 }
 
+# Updates of narrow rows, each in a subtransaction, while another session keeps all versions alive.
+sub updates_beside_reader
+{
+	my ($side) = @_;
+	my $reader = $dbh{$side}->clone;
+	do_sql($side, 'DROP TABLE IF EXISTS counters', 'CREATE TABLE counters (id int PRIMARY KEY, n int)',
+		'INSERT INTO counters SELECT generate_series(1, 30000), 0', 'VACUUM ANALYZE counters');
+	$reader->do('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1') or die $reader->errstr;
+	my $elapsed = seconds_of($side, q{DO 'BEGIN FOR i IN 1..20000 LOOP
+		BEGIN UPDATE counters SET n = n + 1 WHERE id = i * 7919 % 30000 + 1; EXCEPTION WHEN OTHERS THEN RAISE; END;
+		COMMIT; END LOOP; END'});
+	$reader->disconnect;
+	return 20000 / $elapsed;
+}
+
 my $bulk_update = 'UPDATE copied SET abalance = abalance + 1 WHERE aid % 2 = 0';
 for my $run ($part{warm} ? 1 .. $runs : ())
 {
@@ -146,6 +172,7 @@ for my $run ($part{warm} ? 1 .. $runs : ())
 	}
 	measure('read-write TPS', $run, sub { (pgbench($_[0], '-n', '-c', 4, '-j', 2, '-T', $seconds) =~ /tps = ([\d.]+)/)[0] });
 	measure('read-only TPS', $run, sub { (pgbench($_[0], '-n', '-S', '-c', 4, '-j', 2, '-T', $seconds) =~ /tps = ([\d.]+)/)[0] });
+	measure('narrow updates beside a long reader, TPS', $run, \&updates_beside_reader);
 	measure('COPY rows/s', $run, sub {
 		do_sql($_[0], 'TRUNCATE copied');
 		return $rows / seconds_of($_[0], "COPY copied FROM '$c->{dir}/$_[0].copy'");
@@ -226,7 +253,7 @@ if ($part{large})
 
 my @speeds = ('read-write TPS', 'read-only TPS', 'COPY rows/s', 'sequential scan, rows/s',
 	'aggregate, rows/s', 'index lookups/s', 'sort of whole rows, rows/s', 'bulk UPDATE, rows/s',
-	pairkeys(@cold), 'large read-write TPS');
+	'narrow updates beside a long reader, TPS', pairkeys(@cold), 'large read-write TPS');
 
 # The name, the limit, and whether less is better.  A single speed varies by up to half, so the median of all
 # speeds has the closer limit.

@@ -37,7 +37,7 @@ done
 # A benchmark that lacks its tool says so, and the others still run.
 try_to_install() { "$@" || echo "bench: \"$*\" failed; what needs those packages will be skipped" >&2; }
 test/scripts/deps.sh cluster
-! is_chosen commit_counts instructions router_instructions || try_to_install scripts/deps.sh valgrind
+! is_chosen commit_counts instructions router_instructions tableam || try_to_install scripts/deps.sh valgrind
 ! is_chosen pool router router_instructions || try_to_install scripts/deps.sh pgbouncer
 ! is_chosen address || try_to_install scripts/deps.sh keepalived
 ! is_chosen auto || try_to_install scripts/deps.sh pgpool2
