@@ -34,13 +34,6 @@ typedef struct FileHeader
 	uint32		crc;			/* of the data after the header */
 } FileHeader;
 
-bool
-qdb_is_own_slot(const char *name)
-{
-	return strcmp(name, QDB_MEMBERS_SLOT) == 0 || strcmp(name, QDB_CATALOG_SLOT) == 0 ||
-		(QDB_HAS_CONFLICT_SLOT && strcmp(name, QDB_CONFLICT_SLOT) == 0);
-}
-
 void
 qdb_mark_local(ReplicationSlotPersistentData *data)
 {

@@ -11,6 +11,7 @@
 #include "slots/list_codec.h"
 
 #include "base/callbacks.h"
+#include "base/monitor/usage.h"
 
 /* Load the last list that this node wrote or replayed.  Returns false if it is missing or unreadable. */
 extern bool qdb_slot_list_load(const char *path, QdbSlotList *list);
@@ -23,9 +24,6 @@ extern bool qdb_slot_list_has_logical(const QdbSlotList *list);
 extern void qdb_slot_list_save(const char *data, Size length, bool sync_name);
 
 extern const ReplicationSlotPersistentData *qdb_slot_in_list(const QdbSlotList *list, const char *name);
-
-/* Is this an internal slot of QuantaDB or PostgreSQL, as opposed to a user slot? */
-extern bool qdb_is_own_slot(const char *name);
 
 /*
  * A physical slot that was created on a replica serves a standby of that node, so it is not

@@ -7,8 +7,6 @@
  */
 #include "base/monitor/usage.h"
 
-#include <sys/statvfs.h>
-
 #include "access/multixact.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
@@ -19,8 +17,19 @@
 #include "storage/proc.h"
 #include "utils/guc.h"
 
+#include "base/callbacks.h"
+#include "base/datadir/volume.h"
+#include "core/wal/retain.h"
+
 /* SetMultiXactIdLimit() stops this far before the wraparound, and does not export its limit. */
 #define MULTIXACT_MARGIN	3000000
+
+bool
+qdb_is_own_slot(const char *name)
+{
+	return strcmp(name, QDB_MEMBERS_SLOT) == 0 || strcmp(name, QDB_CATALOG_SLOT) == 0 ||
+		(QDB_HAS_CONFLICT_SLOT && strcmp(name, QDB_CONFLICT_SLOT) == 0);
+}
 
 int
 qdb_read_user_slots(QdbSlotUsage **usage)
@@ -40,8 +49,7 @@ qdb_read_user_slots(QdbSlotUsage **usage)
 		data = slot->data;
 		entry->active = qdb_slot_is_held(slot);
 		SpinLockRelease(&slot->mutex);
-		if (!slot->in_use || data.persistency != RS_PERSISTENT ||
-			strncmp(NameStr(data.name), "quantadb_", strlen("quantadb_")) == 0)
+		if (!slot->in_use || data.persistency != RS_PERSISTENT || qdb_is_own_slot(NameStr(data.name)))
 			continue;
 		entry->name = data.name;
 		entry->logical = data.database != InvalidOid;
@@ -62,13 +70,13 @@ qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])
 
 	for (int i = 0; i < QDB_NDISKS; i++)
 	{
-		struct statvfs fs;
+		QdbVolumeSpace space;
 
-		if (statvfs(paths[i], &fs) != 0)
+		if (!qdb_measure_volume(paths[i], &space) || space.size_bytes == 0)
 			continue;
 		disks[n].name = names[i];
-		disks[n].free_bytes = (int64) fs.f_bavail * (int64) fs.f_frsize;
-		disks[n].size_bytes = (int64) fs.f_blocks * (int64) fs.f_frsize;
+		disks[n].free_bytes = (int64) space.free_bytes;
+		disks[n].size_bytes = (int64) space.size_bytes;
 		n++;
 	}
 	return n;

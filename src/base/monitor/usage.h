@@ -30,10 +30,13 @@ typedef struct QdbDiskUsage
 	int64		size_bytes;		/* also counts what only root can use */
 } QdbDiskUsage;
 
+/* Is this an internal slot of QuantaDB or PostgreSQL, as opposed to a user slot? */
+extern bool qdb_is_own_slot(const char *name);
+
 /* Persistent slots other than QuantaDB's own, in a palloc'd array.  Returns their number. */
 extern int	qdb_read_user_slots(QdbSlotUsage **usage);
 
-/* Returns the number of file systems that could be examined. */
+/* Returns the number of file systems whose size is known. */
 extern int	qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS]);
 
 /* Number of events not yet delivered to the slowest webhook. */
