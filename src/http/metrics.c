@@ -419,7 +419,7 @@ put_disk(StringInfo out)
 		put_sample(out, "disk_free_bytes", "folder", disks[i].name, disks[i].free_bytes);
 	for (int i = 0; i < nvolumes; i++)
 	{
-		if (OidIsValid(volumes[i].tablespace))
+		if (OidIsValid(volumes[i].tablespace) && volumes[i].space.size_bytes != 0)
 			put_sample(out, "disk_free_bytes", "folder", volumes[i].name, volumes[i].space.free_bytes);
 	}
 	put_family(out, "disk_size_bytes", "gauge", "Size of the file system of the data directory, the WAL or a tablespace.");
@@ -427,7 +427,7 @@ put_disk(StringInfo out)
 		put_sample(out, "disk_size_bytes", "folder", disks[i].name, disks[i].size_bytes);
 	for (int i = 0; i < nvolumes; i++)
 	{
-		if (OidIsValid(volumes[i].tablespace))
+		if (OidIsValid(volumes[i].tablespace) && volumes[i].space.size_bytes != 0)
 			put_sample(out, "disk_size_bytes", "folder", volumes[i].name, volumes[i].space.size_bytes);
 	}
 	put_family(out, "disk_free_inodes", "gauge", "Inodes available to the server, if the file system counts them.");

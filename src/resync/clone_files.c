@@ -20,11 +20,11 @@
 #include <fcntl.h>
 #include <locale.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "catalog/pg_tablespace_d.h"
 #include "common/file_perm.h"
+#include "base/datadir/datadir.h"
 #include "base/datadir/nested_tablespace.h"
 #include "base/feature.h"
 #include "resync/referee.h"
@@ -185,14 +185,12 @@ check_space(FileSink *sink)
 	for (int i = 0; i < sink->nneeds; i++)
 	{
 		char		path[MAXPGPATH] = QDB_STAGE_DIR;
-		struct statvfs vfs;
 		uint64		available;
 
 		if (OidIsValid(sink->needs[i].oid))
 			snprintf(path, sizeof(path), QDB_CLONE_DIR "/pg_tblspc/%u", sink->needs[i].oid);
-		if (statvfs(path, &vfs) != 0)
-			continue;			/* in place: counted below by the copying */
-		available = (uint64) vfs.f_bavail * vfs.f_frsize;
+		/* It is unknown for a tablespace in place, which the copying counts. */
+		available = qdb_free_space(path);
 		if (available >= sink->needs[i].bytes + SPARE_BYTES)
 			continue;
 		if (resort_to_borrowing(sink->clone))

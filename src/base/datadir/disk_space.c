@@ -22,14 +22,19 @@
 #define SPARE_BYTES		(1024 * 1024)
 #define MIN_FREE_INODES	64
 
+/* Some file systems, such as ramfs and many that use FUSE, report no size.  Their free space is unknown. */
+static uint64
+available_bytes(const struct statvfs *fs)
+{
+	return fs->f_blocks == 0 ? UINT64_MAX : (uint64) fs->f_bavail * fs->f_frsize;
+}
+
 uint64
 qdb_free_space(const char *path)
 {
 	struct statvfs fs;
 
-	if (statvfs(path, &fs) != 0)
-		return UINT64_MAX;
-	return (uint64) fs.f_bavail * fs.f_frsize;
+	return statvfs(path, &fs) == 0 ? available_bytes(&fs) : UINT64_MAX;
 }
 
 /* Some file systems always report that no inode is free. */
@@ -55,7 +60,7 @@ qdb_measure_volume(const char *path, QdbVolumeSpace *space)
 	space->device = st.st_dev;
 	space->inode = st.st_ino;
 	space->size_bytes = (uint64) fs.f_blocks * fs.f_frsize;
-	space->free_bytes = (uint64) fs.f_bavail * fs.f_frsize;
+	space->free_bytes = available_bytes(&fs);
 	space->used_bytes = (uint64) (fs.f_blocks - fs.f_bfree) * fs.f_frsize;
 	space->inodes = fs.f_files != 0 && (fs.f_favail != 0 || refuses_files(path)) ? fs.f_files : 0;
 	space->free_inodes = Min(fs.f_favail, space->inodes);

@@ -22,8 +22,8 @@ typedef struct QdbVolumeSpace
 {
 	uint64		device;
 	uint64		inode;			/* of the directory that was measured */
-	uint64		size_bytes;
-	uint64		free_bytes;
+	uint64		size_bytes;		/* 0 if the file system reports none */
+	uint64		free_bytes;		/* then UINT64_MAX */
 	uint64		used_bytes;
 	uint64		inodes;			/* 0 if the file system does not count them */
 	uint64		free_inodes;

@@ -38,7 +38,7 @@ qdb_wal_room(void)
 
 	for (int i = 0; i < qdb_vitals->nvolumes; i++)
 	{
-		if (strcmp(qdb_vitals->volumes[i].name, "wal") != 0)
+		if (strcmp(qdb_vitals->volumes[i].name, "wal") != 0 || qdb_vitals->volumes[i].space.size_bytes == 0)
 			continue;
 		room.volume_bytes = qdb_vitals->volumes[i].space.size_bytes;
 		room.free_bytes = qdb_vitals->volumes[i].space.free_bytes;
