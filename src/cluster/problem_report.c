@@ -20,6 +20,7 @@
 #include "base/monitor/usage.h"
 #include "base/router/shmem.h"
 #include "base/monitor/vitals.h"
+#include "base/write_refusal.h"
 #include "cluster/election/election.h"
 #include "cluster/peers/peers.h"
 #include "core/problems/judge.h"
@@ -328,6 +329,7 @@ find_problems(QdbProblemList *list)
 	read_lag(&facts);
 	if (facts.primary)
 	{
+		facts.refusal = qdb_why_writes_are_refused();
 		facts.xids_left = qdb_xids_left();
 		facts.multixacts_left = qdb_multixacts_left();
 		facts.unarchived_segments = count_unarchived();
@@ -364,10 +366,13 @@ has_changed(void)
 {
 	static bool was_failing = false;
 	static bool had_reason = false;
+	static bool was_refusing = false;
 	bool		failing = qdb_shared->service.failure[0] != '\0';
 	bool		has_reason = qdb_co.why_not[0] != '\0';
-	bool		changed = failing != was_failing || has_reason != had_reason;
+	bool		refusing = qdb_shared->node_state == QDB_NODE_PRIMARY && qdb_why_writes_are_refused() != NULL;
+	bool		changed = failing != was_failing || has_reason != had_reason || refusing != was_refusing;
 
+	was_refusing = refusing;
 	was_failing = failing;
 	had_reason = has_reason;
 	return changed;

@@ -27,9 +27,8 @@
 #include "utils/wait_event.h"
 
 #include "session/hooks.h"
-#include "base/bootstrap.h"
-#include "base/datadir/marked.h"
 #include "base/status.h"
+#include "base/write_refusal.h"
 #include "server/handlers.h"
 #include "server/wait_event.h"
 
@@ -241,13 +240,23 @@ qdb_check_commit(void)
 	qdb_refuse_if_marked(true);
 	if (!may_write_again())
 		qdb_refuse_write();
-	why = qdb_why_commits_do_not_wait();
-	if (why != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("cannot write: commits would not wait for a quorum"),
-				 errdetail("On this server, %s.", why),
-				 errhint("Restart the server. A member applies the required settings at startup.")));
+	switch (qdb_find_write_refusal(&why))
+	{
+		case QDB_WRITES_ACCEPTED:
+			break;
+		case QDB_REFUSED_MARKED:
+			qdb_refuse_if_marked(true);
+			break;
+		case QDB_REFUSED_FORMING:
+			qdb_check_commit_while_bootstrapping();
+			break;
+		case QDB_REFUSED_NO_QUORUM_WAIT:
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					 errmsg("cannot write: commits would not wait for a quorum"),
+					 errdetail("On this server, %s.", why),
+					 errhint("Restart the server. A member applies the required settings at startup.")));
+	}
 }
 
 /*

@@ -92,6 +92,9 @@ a_primary_judges_itself(void)
 	facts.xids_left = facts.multixacts_left = 0;
 	facts.failure = "no streams";
 	CHECK(node_has(&facts, "commits_stalled:1 xids_exhausted:1 multixact_wraparound:1"));
+	facts = sound_node(true);
+	facts.refusal = "forming";
+	CHECK(node_has(&facts, "writes_refused:1"));
 }
 
 static void

@@ -53,6 +53,7 @@ typedef struct QdbNodeFacts
 	int64_t		apply_delay_us; /* recovery_min_apply_delay */
 
 	/* On the primary. */
+	const char *refusal;		/* why it refuses all writes, although it has the role */
 	int64_t		xids_left;
 	int64_t		multixacts_left;
 	int64_t		unarchived_segments;
@@ -72,7 +73,7 @@ typedef struct QdbCertificateFacts
 extern void qdb_judge_certificates(const QdbNodeFacts *facts, const QdbCertificateFacts *certificates, int n,
 								   int64_t unix_us, QdbProblemList *list);
 
-/* "disk" is a word such as "data" or "WAL". */
+/* "disk" is a word such as "data" or "WAL".  free_bytes is negative if it is unknown. */
 extern void qdb_judge_disk(const QdbNodeFacts *facts, const char *disk, int64_t free_bytes, int64_t used_bytes,
 						   QdbProblemList *list);
 extern void qdb_judge_volume(const QdbNodeFacts *facts, const char *disk, uint64_t inodes, uint64_t free_inodes,

@@ -20,6 +20,7 @@
 	K(NO_PRIMARY, "no_primary", CRITICAL, "quantadbnoprimary") \
 	K(COMMITS_STALLED, "commits_stalled", CRITICAL, "commits-do-not-complete") \
 	K(XIDS_EXHAUSTED, "xids_exhausted", CRITICAL, "quantadbwraparound") \
+	K(WRITES_REFUSED, "writes_refused", CRITICAL, "the-primary-refuses-writes") \
 	K(UNREACHABLE, "member_unreachable", WARNING, "quantadbmemberlost") \
 	K(PARTITION, "network_partition", WARNING, "the-network-is-unreliable") \
 	K(NOT_STREAMING, "not_streaming", WARNING, "a-node-comes-back") \
@@ -61,6 +62,7 @@
 	K(BACKUP_OVERDUE, "backup_overdue", WARNING, "quantadbbackupoverdue") \
 	K(BACKUP_NOT_RESTORABLE, "backup_not_restorable", WARNING, "quantadbbackupnotrestorable") \
 	K(BACKUP_UNVERIFIED, "backup_unverified", WARNING, "quantadbbackupunverified") \
+	K(BACKUP_STORE_UNUSABLE, "backup_store_unusable", WARNING, "a-standby-cannot-use-the-backup-store") \
 	K(PEER_DISCONNECTED, "peer_disconnected", WARNING, "quantadbpeerdisconnected") \
 	K(CHANGES_HELD, "changes_held", WARNING, "quantadbchangesheld") \
 	K(REGIONS_DIFFER, "regions_differ", WARNING, "quantadbregionsdiffer") \

@@ -102,6 +102,9 @@ judge_standby(const QdbNodeFacts *f, QdbProblemList *list)
 static void
 judge_primary(const QdbNodeFacts *f, QdbProblemList *list)
 {
+	if (is_set(f->refusal))
+		qdb_add_problem(list, QDB_PROBLEM_WRITES_REFUSED, f->member, NULL,
+						"primary %s refuses writes: %s", f->name, f->refusal);
 	if (f->xids_left <= 0)
 		qdb_add_problem(list, QDB_PROBLEM_XIDS_EXHAUSTED, f->member, NULL,
 						"primary %s refuses writes to avoid transaction ID wraparound", f->name);
@@ -140,7 +143,7 @@ void
 qdb_judge_disk(const QdbNodeFacts *facts, const char *disk, int64_t free_bytes, int64_t used_bytes,
 			   QdbProblemList *list)
 {
-	if (free_bytes < (free_bytes + used_bytes) / 10)
+	if (free_bytes >= 0 && free_bytes < (free_bytes + used_bytes) / 10)
 		qdb_add_problem(list, QDB_PROBLEM_DISK_FILLING, facts->member, NULL,
 						"less than 10%% of the %s disk is free on node %s (%" PRId64 " MB)",
 						disk, facts->name, free_bytes >> 20);

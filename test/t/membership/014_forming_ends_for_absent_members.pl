@@ -22,10 +22,15 @@ $c->configure($other, list_of(1 .. 3));
 $c->await_reason($other, qr/waiting for the primary to confirm/, 'a shorter list on a standby does not end the wait');
 like(($c->sql_try($primary, 'INSERT INTO own VALUES (0)'))[2], qr/57P03/, 'and the primary refuses writes');
 
+sub health { my ($i) = @_; return join ' ', $c->status($i)->{health}, ($c->http($i, '/cluster/health'))[0] }
+$c->becomes(sub { health($_) }, 'unavailable 503', "as the status on n$_ says") for $primary, $other;
+like($c->status($other)->{problems}[0]{cause}, qr/refuses writes: waiting for .* to get a vote/, 'with the reason');
+
 $c->wait_for(sub { $c->status($primary)->{can_lose} > 0 }, 60, 'one voter may stop');
 $c->stop($absent);
 $c->configure($primary, list_of(1 .. 3));
 $c->wait_for(sub { ($c->http($_, '/readiness'))[0] == 200 }, 60, "n$_ is ready") for $primary, $other;
+$c->becomes(sub { health($_) }, 'degraded 200', "n$_ knows that writes are accepted") for $primary, $other;
 
 $c->configure($_, list_of(1, 2, 3, 5)) for 1 .. 3;
 $c->start($absent);
