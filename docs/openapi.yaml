@@ -21,11 +21,15 @@ paths:
   /:
     get:
       summary: Same status code as /primary; returns the dashboard if the client accepts text/html
+      responses:
+        "200": {description: The check passed, content: &root {application/json: {schema: {$ref: "#/components/schemas/Health"}}, text/html: {schema: {type: string}}}}
+        "503": {description: The check failed, content: *root}
+  /primary:
+    get:
+      summary: This node is the primary, a majority follows it, and it accepts and completes commits
       responses: &health
         "200": {description: The check passed, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
         "503": {description: The check failed; "reason" explains why, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
-  /primary:
-    get: {summary: "This node is the primary, a majority follows it, and commits complete", responses: *health}
   /master:
     get: {summary: "Same as /primary, for compatibility with Patroni", responses: *health}
   /leader:
@@ -33,9 +37,12 @@ paths:
   /read-write:
     get: {summary: Same as /primary, responses: *health}
   /standby-leader:
-    get: {summary: "Always 503: standby clusters are not supported", responses: *health}
+    get:
+      summary: Standby clusters are not supported
+      responses: &never
+        "503": {description: Always, content: {application/json: {schema: {$ref: "#/components/schemas/Health"}}}}
   /standby_leader:
-    get: {summary: Same as /standby-leader, responses: *health}
+    get: {summary: Same as /standby-leader, responses: *never}
   /replica:
     get:
       summary: This node is a streaming replica, within the requested limits
@@ -45,7 +52,7 @@ paths:
         - {name: min_lsn, in: query, schema: {type: string}, example: 0/3000148, description: "LSN that this node must have replayed, as returned by quantadb_last_commit_lsn()"}
       responses: &of_replica
         <<: *health
-        "400": {description: "An argument is unknown or malformed, has no value or is given twice", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+        "400": {description: "An argument is unknown or malformed, has no value or is given twice", content: &error {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
   /sync:
     get: {summary: "Like /replica, and this node is part of the commit quorum: it is a voter and durability is quorum", parameters: *replica, responses: *of_replica}
   /synchronous:
@@ -71,7 +78,7 @@ paths:
   /health:
     get: {summary: The server is up, responses: *health}
   /cluster/health:
-    get: {summary: The cluster has a primary on which commits complete, responses: *health}
+    get: {summary: The cluster has a primary that accepts and completes commits, responses: *health}
   /liveness:
     get: {summary: The background workers of this node are running, responses: *health}
   /readiness:
@@ -85,13 +92,15 @@ paths:
       summary: Whether this server's data directory is blank; needs no TLS
       responses:
         "200": {description: Success, content: {application/json: {schema: {type: object, properties: {blank: {type: boolean}}}}}}
-        "400": {description: The request has an argument}
-        "503": {description: "The server is still starting, or is not a member and has no quantadb.voters"}
+        "400": {description: The request has an argument, content: *error}
+        "503": {description: "The server is still starting, or is not a member and has no quantadb.voters", content: *error}
   /metrics:
     get:
       summary: Metrics in the Prometheus text format
       security: [{token: []}]
-      responses: {"200": {description: Metrics, content: {text/plain: {schema: {type: string}}}}}
+      responses:
+        "200": {description: Metrics, content: {text/plain: {schema: {type: string}}}}
+        "401": &denied {description: No valid token, content: *error}
   /node:
     get:
       summary: Versions, router, replication slots, WAL archiving and disks of this node
@@ -123,10 +132,12 @@ paths:
                       pending_segments: {type: integer, nullable: true, description: "WAL segments waiting to be archived. The primary counts at most 10000; a standby reports null until a segment has been archived"}
                   disks:
                     type: array
+                    description: A file system that reports no size is omitted
                     items:
                       type: object
                       properties: {name: {type: string, enum: [data, wal]}, free_bytes: {type: integer}, size_bytes: {type: integer}}
                   webhook_backlog: {type: integer, description: Events not yet delivered to the slowest webhook}
+        "401": *denied
   /upgrade:
     get:
       summary: The cluster's major upgrade, and this node's part in it
@@ -157,7 +168,8 @@ paths:
                     description: The data nodes and witnesses
                     items:
                       type: object
-                      properties: {name: {type: string}, host: {type: string}, http_port: {type: integer}, witness: {type: boolean}, progress: {type: string, nullable: true, enum: [awaited, ready, staged]}}
+                      properties: {name: {type: string}, host: {type: string}, http_port: {type: integer}, witness: {type: boolean}, progress: {type: string, nullable: true, enum: [awaited, ready, staged, null]}}
+        "401": *denied
   /runbook:
     get:
       summary: The runbook of this version, in Markdown; the dashboard displays its sections
@@ -178,16 +190,24 @@ paths:
                   postmaster_start_time: {type: string}
                   role: {type: string, enum: [primary, replica]}
                   server_version: {type: integer, example: 150020}
-                  xlog: {type: object, description: "On the primary: location. On a replica: received_location, replayed_location, replayed_timestamp and paused. Locations are byte positions"}
+                  xlog:
+                    type: object
+                    description: The primary has only location, and a replica the others. Locations are byte positions
+                    properties: {location: {type: integer}, received_location: {type: integer}, replayed_location: {type: integer}, replayed_timestamp: {type: string, nullable: true}, paused: {type: boolean}}
                   replication_state: {type: string, description: "streaming, or omitted"}
                   sync_standby: {type: boolean, description: "true, or omitted"}
                   timeline: {type: integer}
-                  replication: {type: array, items: {type: object}, description: "Standbys that stream from this node: usename, application_name, client_addr, state, sync_state, sync_priority"}
+                  replication:
+                    type: array
+                    description: Standbys that stream from this node
+                    items:
+                      type: object
+                      properties: {usename: {type: string}, application_name: {type: string}, client_addr: {type: string}, state: {type: string}, sync_state: {type: string, enum: [quorum, async]}, sync_priority: {type: integer}}
                   cluster_unlocked: {type: boolean, description: "true while there is no primary, or omitted"}
                   pause: {type: boolean, description: "true while automatic failover is off, or omitted"}
                   dcs_last_seen: {type: integer, description: Unix time of the last contact with a majority of voters}
                   database_system_identifier: {type: string}
-                  patroni: {type: object, description: "version of QuantaDB, scope (the cluster's name) and name"}
+                  patroni: {type: object, properties: {version: {type: string, description: of QuantaDB}, scope: {type: string, nullable: true, description: The cluster's name}, name: {type: string}}}
   /cluster:
     get:
       summary: Cluster members, in the format of Patroni 4
@@ -204,14 +224,17 @@ paths:
                     type: array
                     items:
                       type: object
-                      properties: {name: {type: string}, role: {type: string, enum: [leader, sync_standby, replica]}, state: {type: string, description: "running, streaming, or the state in quantadb_nodes"}, api_url: {type: string}, host: {type: string}, port: {type: integer}, timeline: {type: integer}, lag: {description: "Bytes, or \"unknown\""}}
+                      properties: {name: {type: string}, role: {type: string, enum: [leader, sync_standby, replica]}, state: {type: string, description: "running, streaming, or the state in quantadb_nodes"}, api_url: {type: string}, host: {type: string}, port: {type: integer, nullable: true}, timeline: {type: integer}, lag: {description: "Bytes, or \"unknown\""}}
                   pause: {type: boolean, description: "true, or omitted"}
-                  scope: {type: string, description: The cluster's name}
+                  scope: {type: string, nullable: true, description: The cluster's name}
+        "401": *denied
   /cluster/status:
     get:
       summary: Status of the cluster, as seen by this node
       security: [{token: []}]
-      responses: {"200": {description: Status, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}}
+      responses:
+        "200": {description: Status, content: {application/json: {schema: {$ref: "#/components/schemas/Status"}}}}
+        "401": *denied
   /cluster/nodes:
     get:
       summary: Cluster members, as seen by this node
@@ -220,6 +243,7 @@ paths:
         "200":
           description: Members
           content: {application/json: {schema: {type: object, properties: {nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}}}}}
+        "401": *denied
   /cluster/rehearse:
     get:
       summary: Dry run of a failover to a member; same as quantadb_rehearse()
@@ -246,7 +270,8 @@ paths:
                   sessions_ended: {type: integer, nullable: true, description: Sessions that a switchover would end}
                   differences: {type: string, nullable: true, description: Settings that differ from the primary's}
                   slots_lost: {type: string, nullable: true, description: "Replication slots that would be lost, separated by commas; empty if there are none", example: cdc}
-        "400": {description: "The node does not exist, or the argument is missing or repeated", content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
+        "400": {description: "The node does not exist, or the argument is missing or repeated", content: *error}
+        "401": *denied
   /cluster/problems:
     get:
       summary: Current problems of the cluster and of all members, most severe first
@@ -255,6 +280,7 @@ paths:
         "200":
           description: Problems
           content: {application/json: {schema: {type: object, properties: {health: {type: string, enum: [healthy, degraded, unavailable, unknown]}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}}}}}
+        "401": *denied
   /cluster/journal:
     get:
       summary: Cluster events and their reasons, oldest first
@@ -263,6 +289,7 @@ paths:
         "200":
           description: Journal
           content: {application/json: {schema: {type: object, properties: {journal: {type: array, items: {$ref: "#/components/schemas/Entry"}}}}}}
+        "401": *denied
   /cluster/history:
     get:
       summary: The newest matching events, including those that the journal has dropped, oldest first
@@ -283,7 +310,8 @@ paths:
                 properties:
                   omitted: {type: integer, description: Earlier matching events that the limit leaves out}
                   history: {type: array, items: {$ref: "#/components/schemas/Entry"}}
-        "400": {description: An argument is invalid}
+        "400": {description: An argument is invalid, content: *error}
+        "401": *denied
   /cluster/promote:
     post:
       summary: Same as quantadb_promote(node, force, discard_unlogged)
@@ -291,14 +319,14 @@ paths:
       requestBody: {content: {application/json: {schema: {type: object, properties: {node: {type: string, description: Defaults to this node}, force: {type: boolean}, discard_unlogged: {type: boolean}}}}}}
       responses: &control
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}}
-        "400": {description: Malformed request, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
-        "401": {description: The token is missing or invalid}
-        "403": {description: The token has a read-only role}
-        "404": {description: The node does not exist}
-        "409": {description: Rejected in the current state of the cluster; see detail and hint, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}}
-        "413": {description: The body exceeds 8192 bytes}
-        "503": {description: Too many requests are in progress or the cluster is unavailable}
-        "504": {description: Timed out; the outcome is unknown}
+        "400": {description: Malformed request, content: *error}
+        "401": {description: The token is missing or invalid, content: *error}
+        "403": {description: The token has a read-only role, content: *error}
+        "404": {description: The node does not exist, content: *error}
+        "409": {description: Rejected in the current state of the cluster; see detail and hint, content: *error}
+        "413": {description: The body exceeds 8192 bytes, content: *error}
+        "503": {description: Too many requests are in progress or the cluster is unavailable, content: *error}
+        "504": {description: Timed out; the outcome is unknown, content: *error}
   /cluster/promote_region:
     post:
       summary: Same as quantadb_promote_region(region, discard_unlogged)
@@ -319,18 +347,32 @@ paths:
     get:
       summary: This member's part of quantadb report, as text
       security: [{token: []}]
-      responses: {"200": {description: "Versions, settings, problems, journal, log messages and metrics"}, "401": {description: No valid token}, "403": {description: The token is read-only}}
+      responses: {"200": {description: "Versions, settings, problems, journal, log messages and metrics", content: {text/plain: {schema: {type: string}}}}, "401": {description: No valid token, content: *error}, "403": {description: The token is read-only, content: *error}}
   /router/released:
     get:
       summary: The rows of quantadb_released_sessions, as the array "sessions"
       security: [{token: []}]
-      responses: {"200": {description: The released sessions of this node's router}, "401": {description: No valid token}}
+      responses:
+        "200":
+          description: The released sessions of this node's router
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  sessions:
+                    type: array
+                    items:
+                      type: object
+                      properties: {id: {type: integer}, login_pid: {type: integer}, usename: {type: string}, datname: {type: string}, application_name: {type: string, nullable: true}, client_addr: {type: string, nullable: true}, idle_since: {type: string}}
+        "401": *denied
+        "403": {description: The token is read-only, content: *error}
   /router/terminate:
     post:
       summary: Same as quantadb_terminate_released(id)
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {type: object, required: [id], properties: {id: {type: integer}}}}}}
-      responses: {"200": {description: The session ends}, "401": {description: No valid token}, "403": {description: "The token is read-only, or the session is a superuser's"}, "404": {description: No such session is released}}
+      responses: {"200": {description: The session ends, content: {application/json: {schema: {$ref: "#/components/schemas/Done"}}}}, "400": {description: Malformed request, content: *error}, "401": {description: No valid token, content: *error}, "403": {description: "The token is read-only, or the session is a superuser's", content: *error}, "404": {description: No such session is released, content: *error}}
   /cluster/resume:
     post: {summary: Same as quantadb_resume(), security: [{token: []}], responses: *control}
   /cluster/join:
@@ -356,7 +398,7 @@ paths:
     patch:
       summary: Same as quantadb_set(name, value), one setting per request
       security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {type: object, minProperties: 1, maxProperties: 1}, example: {failover_timeout: 1s}}}}
+      requestBody: {required: true, content: {application/json: {schema: {type: object, minProperties: 1, maxProperties: 1, additionalProperties: true}, example: {failover_timeout: 1s}}}}
       responses: *control
 components:
   securitySchemes:
@@ -364,13 +406,27 @@ components:
   schemas:
     Health:
       type: object
-      properties: {ok: {type: boolean}, node: {type: string}, state: {type: string}, primary: {type: string, nullable: true}, epoch: {type: integer}, timeline: {type: integer}, reason: {type: string}}
+      required: [ok]
+      properties:
+        ok: {type: boolean}
+        node: {type: string}
+        state: {type: string}
+        primary: {type: string, nullable: true}
+        epoch: {type: integer}
+        timeline: {type: integer}
+        reason: {type: string, description: only if the check has failed}
+        replayed: {type: string, nullable: true, description: "LSN, in the checks for a replica"}
+        lag_bytes: {type: integer, nullable: true, description: likewise}
+        lag_ms: {type: integer, nullable: true, description: likewise}
+        stale: {type: boolean, description: /read-only only}
+        can_lose: {type: integer, description: /cluster/health only}
+        asleep: {type: boolean, description: "/readiness only; true on a router member whose cluster sleeps, or omitted"}
     Error:
       type: object
       properties: {error: {type: string}, detail: {type: string, nullable: true}, hint: {type: string, nullable: true}}
     Done:
       type: object
-      properties: {ok: {type: boolean}, remaining: {type: string, nullable: true, description: of a drain}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote and promote_region only}, finished: {type: boolean, description: promote_region only; false if votes are still moving}, token: {type: string, description: join only}, next: {type: string, description: join only}}
+      properties: {ok: {type: boolean}, remaining: {type: string, nullable: true, description: of a drain}, warning: {type: string, description: set if a role change or removal leaves an even number of voters}, epoch: {type: integer, description: promote and promote_region only}, finished: {type: boolean, description: "promote_region and drain only; false if votes are still moving, or something remains"}, token: {type: string, description: join only}, next: {type: string, description: join only}}
     Node:
       type: object
       properties: {name: {type: string}, role: {type: string}, state: {type: string}, host: {type: string}, sql_port: {type: integer, nullable: true, description: null if PostgreSQL does not listen on the member's host}, raft_port: {type: integer}, replication_port: {type: integer}, http_port: {type: integer}, connected: {type: boolean}, seen_ms_ago: {type: integer, nullable: true}, wal_end: {type: string, nullable: true}, lag_bytes: {type: integer, nullable: true}, lag_ms: {type: integer, nullable: true}, priority: {type: integer}, eligible: {type: boolean}, why_not: {type: string, nullable: true}, differences: {type: string, nullable: true, description: settings that differ from the primary's}, resync: {type: string, nullable: true}, resync_done: {type: integer, nullable: true}, resync_total: {type: integer, nullable: true}, wal_kept_bytes: {type: integer, nullable: true, description: WAL that the responding node retains for this member}, upstream: {type: string, nullable: true, description: node from which this member is streaming}, region: {type: string, nullable: true}}
@@ -387,7 +443,56 @@ components:
       properties: {node: {type: string, nullable: true}, name: {type: string}, severity: {type: string, enum: [critical, warning, notice]}, cause: {type: string}, runbook: {type: string}}
     Status:
       type: object
-      properties: {health: {type: string}, problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}, drains: {type: array, items: {type: object, properties: {node: {type: string}, since: {type: string}, remaining: {type: string, nullable: true}}}}, cluster: {type: string}, node: {type: string}, state: {type: string}, epoch: {type: integer}, primary: {type: string, nullable: true}, why_not: {type: string, nullable: true}, architecture: {type: string, example: x86_64}, wal_segment_size: {type: integer, description: bytes}, can_lose: {type: integer}, paused: {type: boolean}, healthy: {type: boolean}, majority: {type: boolean}, last_outage_ms: {type: integer, nullable: true}, no_primary_since: {type: string, nullable: true}, failover_estimate: {type: object, description: "the columns of quantadb_failover_estimate()"}, nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}, regions: {type: array, items: {$ref: "#/components/schemas/Region"}}, links: {type: array, items: {$ref: "#/components/schemas/Link"}}}
+      properties:
+        cluster: {type: string, nullable: true, description: The cluster's name; null on a server that is not a member}
+        cluster_id: {type: string, nullable: true, description: A UUID; a restored or recovered cluster has a new one}
+        system_identifier: {type: string, description: As in pg_control_system()}
+        node: {type: string}
+        state: {type: string, description: As in quantadb_status()}
+        time: {type: string, description: On this node's clock}
+        epoch: {type: integer}
+        timeline: {type: integer}
+        primary: {type: string, nullable: true}
+        raft_state: {type: string, nullable: true, enum: [follower, candidate, leader, unavailable, null]}
+        raft_term: {type: integer}
+        raft_leader: {type: string, nullable: true}
+        raft_last_index: {type: integer}
+        quorum_lsn: {type: string, nullable: true, description: The end of the WAL that is known to be on a quorum}
+        lease_ms: {type: integer, description: What is left of the primary's lease; 0 on other nodes}
+        can_lose: {type: integer, description: Further voter failures that the cluster can tolerate}
+        paused: {type: boolean, description: Automatic failover is off}
+        why_not: {type: string, nullable: true, description: "Why this node cannot be promoted, or what it waits for"}
+        healthy: {type: boolean, description: /cluster/health would return 200}
+        majority: {type: boolean, description: This node can reach a majority of voters}
+        fenced: {type: boolean, description: This node is a primary that has lost its majority}
+        last_outage_ms: {type: integer, nullable: true, description: How long writes were unavailable during the last failover or switchover}
+        primary_since: {type: string, nullable: true, description: When the latest primary began to accept writes}
+        no_primary_since: {type: string, nullable: true}
+        commits_waiting: {type: integer, description: Commits on this node that wait for a quorum}
+        sql_port: {type: integer}
+        raft_port: {type: integer}
+        replication_port: {type: integer}
+        http_port: {type: integer}
+        postgresql: {type: integer, description: The major version}
+        architecture: {type: string, example: x86_64}
+        wal_segment_size: {type: integer, description: bytes}
+        resync: {type: string, nullable: true, description: The current step of this node's rewind or clone}
+        resync_done: {type: integer, nullable: true}
+        resync_total: {type: integer, nullable: true}
+        nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        regions: {type: array, items: {$ref: "#/components/schemas/Region"}}
+        links: {type: array, items: {$ref: "#/components/schemas/Link"}}
+        drains: {type: array, items: {type: object, properties: {node: {type: string}, since: {type: string}, remaining: {type: string, nullable: true}}}}
+        failover_estimate:
+          type: object
+          description: The columns of quantadb_failover_estimate()
+          properties: {successor: {type: string, nullable: true}, estimate_ms: {type: integer, nullable: true}, backlog_bytes: {type: integer, nullable: true}, replay_rate: {type: integer, nullable: true}, replay: {type: string, nullable: true, enum: [running, held, stalled, null]}, writers: {type: string, nullable: true, enum: [unlimited, free, slowed, released, null]}}
+        sleep:
+          type: object
+          description: Only on a router member that can put its cluster to sleep
+          properties: {state: {type: string, enum: [awake, stopping, asleep, waking]}, why_not: {type: string, nullable: true}, wake_failures: {type: integer}}
+        health: {type: string, enum: [healthy, degraded, unavailable, unknown]}
+        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
     Entry:
       type: object
       properties: {number: {type: integer}, time: {type: string}, epoch: {type: integer}, event: {type: string}, node: {type: string, nullable: true}, reason: {type: string, nullable: true}}

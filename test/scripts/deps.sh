@@ -16,6 +16,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 packages=(git curl jq perl procps util-linux util-linux-extra mount libipc-run-perl libdbd-pg-perl iproute2 iptables openssl pgbackrest)
+packages+=(python3-jsonschema python3-yaml)
 applications=(python3-django python3-sqlalchemy python3-psycopg2 ruby-activerecord ruby-railties ruby-pg)
 
 # Debian has no server for the S3 protocol.  Without one, t/008 backs up to a directory.
