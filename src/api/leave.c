@@ -19,9 +19,14 @@
 
 #include "api/sql.h"
 #include "base/bootstrap.h"
+#include "base/datadir/durable_file.h"
+#include "base/datadir/file.h"
 #include "base/standby_wait.h"
 
 #define LEAVE_TIMEOUT_MS		60000
+
+/* This empty file tells quantadb-backup that a removed member has remained a standby, and may continue the archive. */
+#define FOLLOWS_PATH			QDB_DIR "/follows"
 
 PG_FUNCTION_INFO_V1(qdb_sql_leave);
 
@@ -147,6 +152,18 @@ undo_changes(int code, Datum arg)
 	RESUME_INTERRUPTS();
 }
 
+static void
+note_following(bool follows)
+{
+	if (!follows)
+		qdb_discard_file(FOLLOWS_PATH);
+	else if (!qdb_write_file(FOLLOWS_PATH, "", 0))
+		ereport(ERROR,
+				(errcode(ERRCODE_IO_ERROR),
+				 errmsg("could not write file \"%s\"", FOLLOWS_PATH),
+				 errhint("See the server log for details.")));
+}
+
 /*
  * The server restarts its processes right after the request is granted, so
  * the settings must be written first.
@@ -157,6 +174,7 @@ request_leave(Leave *leave, bool may_leave)
 	ConfigVariable *tail = NULL;
 
 	(void) ParseConfigFile(PG_AUTOCONF_FILENAME, false, NULL, 0, 0, ERROR, &leave->original, &tail);
+	note_following(leave->primary_conninfo != NULL);
 	leave->request.kind = QDB_REQ_LEAVE;
 	PG_ENSURE_ERROR_CLEANUP(undo_changes, PointerGetDatum(leave));
 	{
@@ -198,6 +216,19 @@ report_discarded_settings(const QdbState *state)
 			(errmsg("the cluster's settings, webhooks and API tokens are discarded"),
 			 changed.len > 0 ? errdetail("These settings had nondefault values: %s.", changed.data) : 0,
 			 XLogArchivingActive() ? errhint("After pg_upgrade, use a new, empty WAL archive.") : 0));
+}
+
+/* The parameter is missing in a build without backups. */
+static void
+report_end_of_backups(void)
+{
+	const char *command = GetConfigOption("quantadb.backup_command", true, false);
+
+	if (command != NULL && command[0] != '\0')
+		ereport(WARNING,
+				(errmsg("scheduled backups end with the cluster"),
+				 errdetail("An ordinary server keeps its archive settings, but takes no backups, and so expires no archived WAL."),
+				 errhint("Have cron or a timer run the command of \"quantadb.backup_command\" in the data directory.")));
 }
 
 void
@@ -282,7 +313,10 @@ qdb_sql_leave(PG_FUNCTION_ARGS)
 	request_leave(leave, qdb_shared->removed || state->nmembers == 1);
 	warn_about_changes(leave);
 	if (!qdb_shared->removed)
+	{
 		report_discarded_settings(state);
+		report_end_of_backups();
+	}
 	report_restart();
 	PG_RETURN_VOID();
 }

@@ -48,6 +48,12 @@ struct QdbPeer;
 struct QdbFrame;
 extern void qdb_receive_errand(struct QdbPeer *peer, const struct QdbFrame *frame);
 
+/* ---- store_check.c ---- */
+extern void qdb_store_check_tick(void);
+
+/* Returns the output of this standby's last test of the store if that failed, or else NULL. */
+extern const char *qdb_store_fault(void);
+
 /* ---- errand.c ---- */
 
 /* Does nothing if the member is unreachable, or would not know the frame. */

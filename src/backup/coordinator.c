@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "access/xlog.h"
@@ -24,6 +25,7 @@
 #include "base/job.h"
 #include "base/settings/limit_change.h"
 #include "cluster/peers/peers.h"
+#include "core/problems/list.h"
 
 char	   *qdb_backup_command = NULL;
 int			qdb_backup_interval_s = SECS_PER_DAY;
@@ -46,6 +48,7 @@ typedef enum StopReason
 static QdbJob job;
 static int64 started_us;
 static StopReason stopped;
+static uint64 offered_standby;	/* to the latest command; 0: none */
 
 /* The latest success, and the latest failure after it. */
 static QdbCmdBackup last_success;
@@ -91,6 +94,22 @@ look_for_need(void)
 		qdb_note_event(QDB_BACKUP_NEEDED_EVENT, qdb_co.self.name,
 					   "the archive has a gap, or no backup from which its WAL can be restored");
 	noted_run = backups.runs;
+}
+
+/* A request that this node made as the primary has been met if another primary has completed a backup since. */
+static void
+drop_met_need(void)
+{
+	static int64 judged_us = 0;
+	const QdbBackups *backups = &qdb_co.state->backups;
+	struct stat st;
+
+	if (backups->success_us == judged_us)
+		return;
+	judged_us = backups->success_us;
+	if (strcmp(backups->node, qdb_co.self.name) != 0 && stat(NEEDED_PATH, &st) == 0 &&
+		st.st_mtim.tv_sec * USECS_PER_SEC + st.st_mtim.tv_nsec / 1000 < backups->success_us)
+		qdb_discard_file(NEEDED_PATH);
 }
 
 /* A failed backup is retried at its own pace, and a success that is not recorded yet will end the request. */
@@ -173,15 +192,60 @@ report_results(void)
 	return true;
 }
 
+/* A backup from a standby inherits its damage, and waits for its replay. */
+static bool
+is_good_source(uint64 member)
+{
+	const QdbPeer *peer = qdb_mesh_peer(member);
+	const QdbProblemReport *report = qdb_copy_problem_report(member);
+	QdbProblem	problem;
+
+	for (uint32 offset = 0; report != NULL && qdb_next_problem(report, &offset, &problem);)
+	{
+		if (problem.kind == QDB_PROBLEM_DAMAGED || problem.kind == QDB_PROBLEM_UNHEALTHY ||
+			problem.kind == QDB_PROBLEM_REPLAY_LAG)
+			return false;
+	}
+	return qdb_peer_connected(peer) && strcmp(peer->state, "replica") == 0;
+}
+
+static const QdbMember *
+choose_source(uint64 failed)
+{
+	const QdbMember *self = qdb_self_member();
+	const QdbMember *standbys[QDB_MAX_MEMBERS];
+	int			n = 0;
+	int			chosen;
+
+	for (uint32 i = 0; self != NULL && i < qdb_co.state->nmembers; i++)
+	{
+		if (qdb_co.state->members[i].id != self->id && is_good_source(qdb_co.state->members[i].id))
+			standbys[n++] = &qdb_co.state->members[i];
+	}
+	chosen = n > 0 ? qdb_choose_verifier(standbys, n, self->region, failed) : -1;
+	return chosen >= 0 ? standbys[chosen] : NULL;
+}
+
+/* The command gets the address of a standby from which it can read.  After a failure, that is another one. */
 static void
 start_backup(void)
 {
+	const QdbMember *standby = choose_source(known_backups().failures > 0 ? offered_standby : 0);
+	const char *arguments[] = {"", "", NULL};
+
+	offered_standby = standby != NULL ? standby->id : 0;
+	if (standby != NULL)
+		arguments[0] = standby->host;
+	if (standby != NULL && standby->sql_port != 0)
+		arguments[1] = psprintf("%u", standby->sql_port);
+	job.arguments = arguments;
 	ereport(LOG, (errmsg("[cluster] starting a backup")));
 	started_us = qdb_co.now_us;
 	stopped = NOT_STOPPED;
 	needed = false;
 	if (!qdb_start_job(&job, "quantadb backup", qdb_backup_command))
 		note_result(false, psprintf("could not start the backup command: %m"));
+	job.arguments = NULL;
 }
 
 /* A command that is stopped may exit with 0 although its backup is incomplete. */
@@ -261,6 +325,8 @@ qdb_backup_tick(void)
 
 	if (primary && qdb_backup_command[0] != '\0')
 		look_for_need();
+	else if (RecoveryInProgress())
+		drop_met_need();
 	if (job.supervisor != 0)
 		watch_backup(primary);
 	else if (!primary || qdb_backup_command[0] == '\0')
@@ -279,6 +345,7 @@ qdb_backup_tick(void)
 		(void) qdb_ask_level(QDB_FACTS_LEVEL);
 	unreported = report_results();
 	qdb_errand_tick();
+	qdb_store_check_tick();
 	qdb_verify_tick(primary, qdb_may_write() && qdb_is_followed() && job.supervisor == 0);
 
 	SpinLockAcquire(&qdb_shared->mutex);

@@ -102,6 +102,9 @@ own_problems(QdbProblemList *list)
 	const QdbBackups *backups = &qdb_co.state->backups;
 	QdbVerified verified;
 
+	if (qdb_store_fault() != NULL)
+		qdb_add_problem(list, QDB_PROBLEM_BACKUP_STORE_UNUSABLE, qdb_co.self.member, qdb_store_fault(),
+						"node %s cannot use the backup store, and could not archive as the primary", qdb_co.self.name);
 	if (!qdb_may_write())
 		return;
 	if (backups->failures > 0 && qdb_backup_command[0] != '\0')

@@ -7,9 +7,10 @@
 #	Users copy this one file, so nothing else may depend on another.
 #
 # Each cluster has a repository of its own, PREFIX/CLUSTER_NAME/CLUSTER_ID.  A restored cluster gets
-# a new ID, so it never writes into the archive that it came from.
+# a new ID, so it never writes into the archive that it came from.  With several stores, which pgBackRest
+# numbers, it has one in each.  They are independent, so each call of pgBackRest knows only one.
 #
-# The server calls three more subcommands, in its data directory: backup, pgbackrest-archive and
+# The server calls four more subcommands, in its data directory: backup, pgbackrest-archive, check and
 # fetch.  pgBackRest insists that archive_command contains its name, which explains the second.
 #
 set -euo pipefail
@@ -36,6 +37,75 @@ die() { say "$@"; exit 1; }
 
 # ---- configuration ----
 
+# Reads a value as a shell would, provided that it would expand nothing.  Takes it from the start of text.
+take_value() {
+	local plain=$'^[^ \t\r\n\'"\\$`;&|<>()]+' single="^'([^']*)'" double='^"(([^"\$`]|\\.)*)"' part
+	value=
+	while :; do
+		if [[ $text =~ $plain ]]; then
+			text=${text:${#BASH_REMATCH[0]}}
+			[[ ${BASH_REMATCH[0]} != *:~* && $value${BASH_REMATCH[0]:0:1} != '~' ]] || return 1
+			value+=${BASH_REMATCH[0]}
+		elif [[ $text =~ $single ]]; then
+			text=${text:${#BASH_REMATCH[0]}} value+=${BASH_REMATCH[1]}
+		elif [[ $text =~ $double ]]; then
+			text=${text:${#BASH_REMATCH[0]}} part=${BASH_REMATCH[1]}
+			while [[ $part =~ ^([^\\]*)\\(.)(.*)$ ]]; do
+				value+=${BASH_REMATCH[1]} part=${BASH_REMATCH[3]}
+				case ${BASH_REMATCH[2]} in
+				[\"\\\$\`]) value+=${BASH_REMATCH[2]} ;;
+				$'\n') ;;
+				*) value+=\\${BASH_REMATCH[2]} ;;
+				esac
+			done
+			value+=$part
+		else
+			return 0
+		fi
+	done
+}
+
+# Names the line at the start of text, but does not show it, because it can have a secret.
+refuse_line() {	# file, its contents, complaint
+	local before=${2:0:${#2}-${#text}}
+	before=${before//[!$'\n']/}
+	say "\"$1\", line $((${#before} + 1)): $3"
+	[ -z "$name" ] || say "if QuantaDB 0.5.0 or earlier has used this file, the value is what this prints:" \
+		"bash -c '. $1; printf %s \"\$$name\"'"
+	exit 1
+}
+
+# Earlier releases ran the file with bash.  What bash would have read differently is refused instead of getting a new
+# meaning, because a changed passphrase does not open the backups.
+parse_environment_file() {	# file
+	local LC_ALL=C all text name value pasted='' crlf=false
+	local assignment=$'^[ \t]*(export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=' end=$'^([ \t]+#[^\n]*|[ \t]*\r?)\n'
+	local idle=$'^[ \t]*(#[^\n]*|(export([ \t]+[A-Za-z0-9_]+)+)?[ \t]*\r?)\n'
+	[[ -r $1 && ! -d $1 ]] || die "could not read \"$1\""
+	! IFS= read -r -d '' all <"$1" || die "\"$1\" has null bytes; save it as UTF-8"
+	all=${all#$'\xEF\xBB\xBF'}$'\n'
+	text=$all
+	while [ -n "$text" ]; do
+		name=
+		if [[ $text =~ $idle ]]; then text=${text:${#BASH_REMATCH[0]}}; continue; fi
+		[[ $text =~ $assignment ]] || refuse_line "$1" "$all" 'expected NAME=VALUE, without spaces around "="'
+		text=${text:${#BASH_REMATCH[0]}} name=${BASH_REMATCH[2]}
+		if ! take_value || ! [[ $text =~ $end ]]; then
+			refuse_line "$1" "$all" "the value of $name needs single quotes, or lacks a closing quote"
+		fi
+		if [ "${BASH_REMATCH[1]}" = $'\r' ]; then
+			if [[ $name == *_CIPHER_PASS ]]; then pasted=$name$text; else crlf=true; fi
+		fi
+		text=${text:${#BASH_REMATCH[0]}}
+		declare -gx "$name=$value"
+	done
+	# bash took the CR for a part of the value.  No backup could succeed then, unless only a passphrase had one.
+	if [ -n "$pasted" ] && ! $crlf; then
+		name=${pasted%%$'\r'*} text=$'\r'${pasted#*$'\r'}
+		refuse_line "$1" "$all" "only $name ends with a carriage return; remove that, or move it inside of quotes"
+	fi
+}
+
 read_environment_file() {
 	local file=${QUANTADB_BACKUP_ENV:-/etc/quantadb/backup.env}
 	# The image sets this variable.  "docker exec" does not inherit the name that the entrypoint exports.
@@ -44,12 +114,7 @@ read_environment_file() {
 	elif [ -n "${QUANTADB_BACKUP_NAME_FILE:-}" ]; then
 		QUANTADB_CLUSTER_NAME=${QUANTADB_CLUSTER_NAME:-quantadb}
 	fi
-	if [ -e "$file" ] || [ -n "${QUANTADB_BACKUP_ENV:-}" ]; then
-		set -a
-		# shellcheck source=/dev/null
-		. "$file"
-		set +a
-	fi
+	if [ -e "$file" ] || [ -n "${QUANTADB_BACKUP_ENV:-}" ]; then parse_environment_file "$file"; fi
 }
 
 # The environment of a container cannot change, but a mounted Secret does.  Other options are not read from it,
@@ -64,6 +129,41 @@ read_keys() {
 	done
 }
 
+store_option() { local name=PGBACKREST_REPO${store}_$1; printf %s "${!name:-${2:-}}"; }	# option, default
+
+is_file_system() { local name=PGBACKREST_REPO${store}_TYPE; [[ ${!name:-posix} =~ ^(posix|cifs)$ ]]; }
+
+use_store() { store=$1 prefix=${prefixes[$1]}; }	# number
+
+# Sets prefixes, for each store, and chosen_stores, the numbers of those that a reader is to use.
+find_stores() {
+	local name number directories=$'\n'
+	prefixes=([1]=${QUANTADB_BACKUP_PATH%/})
+	for name in "${!PGBACKREST_REPO@}"; do
+		[[ $name =~ ^PGBACKREST_REPO([2-9]|[1-9][0-9]{1,2})_ ]] || continue
+		number=${BASH_REMATCH[1]} name=${BASH_REMATCH[0]}PATH
+		[[ ${!name:-} == /* ]] || die "$name must be an absolute path"
+		prefixes[number]=${!name%/}
+	done
+	for number in "${!prefixes[@]}"; do
+		use_store "$number"
+		name=PGBACKREST_REPO${store}_CIPHER_PASS
+		if [ -n "${!name:-}" ] && [ "$(store_option CIPHER_TYPE none)" = none ]; then
+			die "$name is set, but backups are encrypted only with ${name%PASS}TYPE=aes-256-cbc"
+		fi
+		is_file_system || continue
+		[[ $directories != *$'\n'"$prefix"$'\n'* ]] || die "PGBACKREST_REPO${store}_PATH is the path of another store"
+		directories+=$prefix$'\n'
+	done
+	chosen_stores=("${!prefixes[@]}")
+	if [ -n "${QUANTADB_BACKUP_REPO:-}" ]; then
+		[[ " ${chosen_stores[*]} " == *" $QUANTADB_BACKUP_REPO "* && $QUANTADB_BACKUP_REPO != *' '* ]] ||
+			die "QUANTADB_BACKUP_REPO must be the number of a store: ${chosen_stores[*]}"
+		chosen_stores=("$QUANTADB_BACKUP_REPO")
+	fi
+	use_store "${chosen_stores[0]}"
+}
+
 read_environment() {
 	local variable
 	read_environment_file
@@ -76,12 +176,12 @@ read_environment() {
 	[[ ${QUANTADB_CLUSTER_NAME:-} =~ ^$name_pattern$ ]] ||
 		die "QUANTADB_CLUSTER_NAME must consist of letters, digits, \"_\", \".\" and \"-\""
 	[ -z "${PGBACKREST_REPO1_PATH:-}" ] || die "PGBACKREST_REPO1_PATH must not be set; use QUANTADB_BACKUP_PATH"
-	if [ -n "${PGBACKREST_REPO1_CIPHER_PASS:-}" ] && [ "${PGBACKREST_REPO1_CIPHER_TYPE:-none}" = none ]; then
-		die "PGBACKREST_REPO1_CIPHER_PASS is set, but backups are encrypted only with PGBACKREST_REPO1_CIPHER_TYPE=aes-256-cbc"
-	fi
-	prefix=${QUANTADB_BACKUP_PATH%/}
+	[ -z "${PGBACKREST_REPO:-}" ] || die "PGBACKREST_REPO must not be set; use QUANTADB_BACKUP_REPO"
+	find_stores
 	full_days=${QUANTADB_BACKUP_FULL_DAYS:-7}
 	[[ $full_days =~ ^(0|[1-9][0-9]{0,4})$ ]] || die "QUANTADB_BACKUP_FULL_DAYS must be a number of days"
+	from_standby=${QUANTADB_BACKUP_STANDBY:-n}
+	[[ $from_standby =~ ^(y|n|prefer)$ ]] || die "QUANTADB_BACKUP_STANDBY must be \"y\", \"n\" or \"prefer\""
 }
 
 # pgBackRest ignores the variable of an option that a command does not have, but not its argument.
@@ -90,10 +190,8 @@ prepare_pgbackrest() {
 	mkdir -p "$scratch"
 	if [ ! -O "$scratch" ] || [ -L "$scratch" ]; then die "\"$scratch\" is not a directory of this user"; fi
 	export PGBACKREST_LOG_LEVEL_FILE=${PGBACKREST_LOG_LEVEL_FILE:-off}
-	export PGBACKREST_REPO1_RETENTION_FULL=${PGBACKREST_REPO1_RETENTION_FULL:-2}
 	export PGBACKREST_COMPRESS_TYPE=${PGBACKREST_COMPRESS_TYPE:-lz4}
 	export PGBACKREST_START_FAST=${PGBACKREST_START_FAST:-y}
-	export PGBACKREST_REPO1_BUNDLE=${PGBACKREST_REPO1_BUNDLE:-y}
 	# After a failover, the unfinished backup may still be written by the old primary.
 	export PGBACKREST_RESUME=n
 	# A restore empties this directory, and the default belongs to another user or is read-only.
@@ -102,14 +200,55 @@ prepare_pgbackrest() {
 	export PGBACKREST_ARCHIVE_ASYNC=n
 }
 
-is_file_system() { [[ ${PGBACKREST_REPO1_TYPE:-posix} =~ ^(posix|cifs)$ ]]; }
-
 # pgBackRest would create a missing mount point, and take it for an empty repository.
 require_prefix() {
-	! is_file_system || [ -d "$prefix/" ] || die "directory \"$prefix\" (QUANTADB_BACKUP_PATH) does not exist"
+	local name=PGBACKREST_REPO${store}_PATH
+	! is_file_system || [ -d "$prefix/" ] ||
+		die "directory \"$prefix\" (${name/PGBACKREST_REPO1_/QUANTADB_BACKUP_}) does not exist"
 }
 
-backrest() { pgbackrest --no-config --repo1-path="$repository" --stanza=$stanza "$@"; }
+# Replaces the shell with a pgBackRest that knows only the current store, as its first.
+exec_pgbackrest() {
+	local name options=(PGBACKREST_REPO1_{RETENTION_FULL=2,BUNDLE=y})
+	for name in "${!PGBACKREST_REPO@}"; do
+		[[ $name =~ ^PGBACKREST_REPO([0-9]+)_(.*) ]] || continue
+		[[ ${BASH_REMATCH[1]} != "$store" || ${BASH_REMATCH[2]} == PATH ]] ||
+			options+=("PGBACKREST_REPO1_${BASH_REMATCH[2]}=${!name}")
+		unset "$name"
+	done
+	export "${options[@]}"
+	# Without its host, these options would describe a second server on this machine.
+	[ -n "${PGBACKREST_PG2_HOST:-}" ] || unset "${!PGBACKREST_PG2_@}"
+	exec pgbackrest --no-config --repo1-path="$repository" "$@"
+}
+
+backrest() { (exec_pgbackrest --stanza=$stanza "$@"); }
+
+# Output that is parsed needs these options and this filter.  Since 2.53, pgBackRest writes its warnings about
+# variables to standard output, before the options take effect.
+readonly quietly=(--log-level-console=off --log-level-stderr=warn)
+divert_warnings() {
+	local line
+	while IFS= read -r line && [[ $line =~ ^P00\ +WARN: ]]; do echo "$line" >&2; done
+	printf '%s\n' "$line"
+	cat
+}
+
+# With a wrong passphrase, pgBackRest quotes raw bytes in its message, which is not valid JSON.
+drop_control_bytes() { LC_ALL=C tr -d '\000-\037'; }
+
+print_info() { backrest "${quietly[@]}" --output=json info | divert_warnings | drop_control_bytes; }
+
+# The codes mean: ok, no stanza, no backup, and an incomplete stanza.
+require_readable() {	# output of info
+	local cipher=PGBACKREST_REPO${store}_CIPHER
+	! jq -e 'length == 1 and (.[0].status.code | IN(0, 1, 2, 3))' <<<"$1" >/dev/null || return 0
+	jq -r '.[].repo[].status.message' <<<"$1" >&2
+	die "could not read repository \"$repository\"; check ${cipher}_TYPE and ${cipher}_PASS"
+}
+
+# In a clone, this goes into its original_file.
+print_places() { local place; for place in "${prefixes[@]}"; do echo "$place/$1"; done; }	# name of the original
 
 print_position() { printf '%08X%08X' "0x${1%/*}" "0x${1#*/}"; }	# LSN
 
@@ -128,36 +267,81 @@ find_superuser() {
 }
 
 # A backup is one session, which waits for a checkpoint and is then idle while the files are copied.
-disable_timeouts() {	# data directory
+# A standby refuses every serializable transaction.
+override_defaults() {	# data directory
 	export PGOPTIONS="${PGOPTIONS:-} -c statement_timeout=0 -c idle_session_timeout=0"
+	PGOPTIONS+=' -c default_transaction_isolation=read\ committed'
 	[ "$(<"$1/PG_VERSION")" -lt 17 ] || PGOPTIONS+=' -c transaction_timeout=0'
 }
 
 print_cluster_id() { [ ! -e "$1/quantadb/identity" ] || sed -n 's/^cluster=//p' "$1/quantadb/identity"; }	# directory
 
-# Points pgBackRest at the server in this directory, and at the repository of its cluster.
+# A server that has left continues its cluster's archive, unless that would compete with the cluster: a copy of
+# the server does not, and neither does a removed member, which follows no primary (see src/api/leave.c).
+print_former_cluster_id() {	# data directory
+	local number aside
+	number=$(find "$1/" -maxdepth 1 -name 'quantadb.stranger.*' -printf '%f\n' | cut -d. -f3 | sort -n | tail -n 1)
+	aside=$1/quantadb.stranger.$number
+	[[ -e $aside/left && ( ! -e $aside/removed || -e $aside/follows ) ]] || return 0
+	grep -qxF "inode=$(stat -c %i "$1/")" "$aside/identity" || return 0
+	grep -qxF "file=$(stat -c %i "$aside/identity")" "$aside/identity" || return 0
+	sed -n 's/^cluster=//p' "$aside/identity"
+}
+
+# postmaster.pid can name the directory of the socket relative to the data directory.
+print_socket_path() { if [[ ${2:-/} == [/@]* ]]; then echo "$2"; else realpath "$1/$2"; fi; }	# data directory, entry
+
+# Points pgBackRest at the server in this directory.  Sets cluster_path.
 use_member() {	# data directory
 	local id lock=()
 	id=$(print_cluster_id "$1")
-	[[ $id =~ ^$id_pattern$ ]] || die "the server in \"$1\" is not a cluster member, so it has no archive yet"
-	require_prefix
-	if [ -e "$1/$original_file" ] && [ "$(<"$1/$original_file")" = "$prefix/$QUANTADB_CLUSTER_NAME" ]; then
+	[ -n "$id" ] || id=$(print_former_cluster_id "$1")
+	if ! [[ $id =~ ^$id_pattern$ ]]; then
+		say "the server in \"$1\" is not a cluster member, so it has no archive yet"
+		die "if it is to remain an ordinary server, give it another archive_command, or set archive_mode = off"
+	fi
+	if [ -e "$1/$original_file" ] && grep -qxF "$(print_places "$QUANTADB_CLUSTER_NAME")" "$1/$original_file"; then
 		say "this server is a clone of \"$QUANTADB_CLUSTER_NAME\", and must not store backups or WAL under that name"
 		die "change QUANTADB_CLUSTER_NAME; if the clone replaces the original, remove \"$1/$original_file\" instead"
 	fi
-	repository=$prefix/$QUANTADB_CLUSTER_NAME/$id
+	cluster_path=$QUANTADB_CLUSTER_NAME/$id
 	find_superuser
-	disable_timeouts "$1"
+	override_defaults "$1"
 	[ ! -e "$1/postmaster.pid" ] || mapfile -t lock <"$1/postmaster.pid"
 	# pgBackRest compares this text with the server's data_directory, whose path can contain links.
 	if [ "${lock[1]:-}" -ef "$1" ]; then PGBACKREST_PG1_PATH=${lock[1]}; else PGBACKREST_PG1_PATH=$(realpath "$1"); fi
 	export PGBACKREST_PG1_PATH PGBACKREST_PG1_USER=${POSTGRES_USER:-postgres}
 	# Servers that share a machine must not share locks.
-	PGBACKREST_LOCK_PATH=$scratch/$(stat -c %d-%i "$1/")
-	export PGBACKREST_LOCK_PATH
-	mkdir -p "$PGBACKREST_LOCK_PATH"
+	locks=$scratch/$(stat -c %d-%i "$1/")
 	[ -z "${lock[3]:-}" ] || export PGBACKREST_PG1_PORT=${lock[3]}
-	[ -z "${lock[4]:-}" ] || export PGBACKREST_PG1_SOCKET_PATH=${lock[4]}
+	if [ -n "${lock[4]:-}" ]; then
+		PGBACKREST_PG1_SOCKET_PATH=$(print_socket_path "$1" "${lock[4]}")
+		export PGBACKREST_PG1_SOCKET_PATH
+	fi
+}
+
+# Points pgBackRest at the member's repository.  Sets suffix, which tells the local files of the stores apart.
+use_repository() {	# number of the store
+	use_store "$1"
+	require_prefix
+	repository=$prefix/$cluster_path suffix=
+	[ "$1" = 1 ] || suffix=.$1
+	export PGBACKREST_LOCK_PATH=$locks$suffix
+	mkdir -p "$PGBACKREST_LOCK_PATH"
+}
+
+# A store that fails does not keep the others from their turn.  In a condition, the subshell would ignore errors.
+in_each_repository() {	# command
+	local number status failure=0
+	for number in "${!prefixes[@]}"; do
+		set +e
+		(set -e; use_repository "$number"; "$@")
+		status=$?
+		set -e
+		[ $status = 0 ] || failure=$status
+		[[ $status == 0 || ${#prefixes[@]} == 1 ]] || say "$command failed for store $number"
+	done
+	return $failure
 }
 
 # The archiver and a backup can both find that the stanza needs a change, and pgBackRest would fail one of them.
@@ -181,15 +365,16 @@ skip_wal_of_host() {	# path of the file
 	say "not archiving \"$1\", because this server only hosts a witness or router member"
 }
 
-# Prints a digest of all that locates the repository.
+# Prints a digest of all that locates the repositories.
 describe_place() {
-	local name
+	local name repository=${prefixes[1]}/$cluster_path
 	for name in repository "${!PGBACKREST_REPO@}"; do
 		[[ $name =~ KEY|PASS|TOKEN ]] || echo "$name=${!name}"
 	done | sha256sum | cut -c -64
 }
 
 request_backup() {	# reason
+	[ -e quantadb/identity ] || return 0
 	[ -e $needed_file ] || say "\"$repository\" needs a backup, because $1"
 	describe_place >$needed_file
 }
@@ -198,11 +383,11 @@ request_backup() {	# reason
 # a backup went, so each primary asks the store, and asks again when the place changes.
 check_base() {	# path of the file that is about to be archived
 	local name=${1##*/} checked info last per_id segment lsn
-	[[ $name =~ ^[0-9A-F]{24}$ || $name == *.history ]] || return 0
+	[[ -e quantadb/identity && ( $name =~ ^[0-9A-F]{24}$ || $name == *.history ) ]] || return 0
 	checked="$(describe_place) ${name:0:8}"
-	[[ ! -e $checked_file || $(<$checked_file) != "$checked" ]] || return 0
+	[[ ! -e $checked_file$suffix || $(<"$checked_file$suffix") != "$checked" ]] || return 0
 	# If the store cannot be read, archive-push reports why.
-	info=$(backrest --output=json info) || return 0
+	info=$(print_info) || return 0
 	last=$(jq -er --arg major "$(<PG_VERSION)" '.[0] | select(.status.code | IN(0, 1, 2, 3)) |
 		(.db | max_by(.id) | if .version == $major then .id else null end) as $id |
 		if any(.backup[]; .database.id == $id) then (.archive[] | select(.database.id == $id).max) // "" else "" end' \
@@ -218,14 +403,14 @@ check_base() {	# path of the file that is about to be archived
 		(((16#${name:8:8} - 16#${last:8:8}) * per_id + 16#${name:16} - 16#${last:16} <= 1)) ||
 			request_backup "its archive has a gap after segment $last"
 	fi
-	[[ $name == *.history ]] || echo "$checked" >$checked_file
+	[[ $name == *.history ]] || echo "$checked" >"$checked_file$suffix"
 }
 
 archive() {	# path of the file
 	local output status=0
 	# A full disk must not stop the archiving that frees it.
 	check_base "$1" || true
-	output=$(backrest archive-push "$1" 2>&1) || status=$?
+	output=$(backrest "${quietly[@]}" archive-push "$1" 2>&1) || status=$?
 	if [ $status != 0 ] && [[ $output == *FileMissingError*archive.info* ]]; then
 		backrest stanza-create
 	elif [ $status != 0 ] && [[ $output == *ArchiveMismatchError*"do not match"*stanza* ]]; then
@@ -264,10 +449,31 @@ ask_member() {	# query
 
 describe_restore_request() { echo "${QUANTADB_RESTORE_FROM:-}@${QUANTADB_RESTORE_TIME:-}"; }
 
-backup() {
+# pgBackRest starts and ends such a backup here, and reaches the standby's files by SSH or through its TLS server.
+back_up_standby() {	# arguments of pgBackRest
+	say "reading the files from the standby at $standby_host"
+	PGBACKREST_PG2_HOST=$standby_host PGBACKREST_PG2_PORT=${standby_port:-$PGBACKREST_PG1_PORT} \
+		PGBACKREST_PG2_PATH=${PGBACKREST_PG2_PATH:-$PGBACKREST_PG1_PATH} \
+		PGBACKREST_PG2_SOCKET_PATH=${PGBACKREST_PG2_SOCKET_PATH:-${PGBACKREST_PG1_SOCKET_PATH:-/tmp}} \
+		PGBACKREST_PG2_USER=$PGBACKREST_PG1_USER PGBACKREST_PG2_DATABASE=${PGBACKREST_PG1_DATABASE:-postgres} \
+		backrest --backup-standby "$@"
+}
+
+run_backup() {	# arguments of pgBackRest
+	if [[ $from_standby != n && -n $standby_host ]]; then
+		! back_up_standby "$@" || return 0
+		[ "$from_standby" = prefer ] || die "could not back up the standby at $standby_host"
+		say "could not back up the standby at $standby_host, so the files are read from the primary"
+	elif [ "$from_standby" != n ]; then
+		[ "$from_standby" = prefer ] || die "no standby is available, and QUANTADB_BACKUP_STANDBY requires one"
+		say "no standby is available, so the files are read from the primary"
+	fi
+	backrest "$@"
+}
+
+back_up_to_repository() {
 	local info last_full libraries history type=incr path exclude=() request=()
-	remove_abandoned_copy
-	info=$(backrest --output=json info)
+	info=$(print_info)
 	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
 	if jq -e --arg major "$(<PG_VERSION)" '[.[].db[]?] | max_by(.id) | . != null and .version != $major' <<<"$info" >/dev/null; then
 		exclusively backrest stanza-upgrade
@@ -285,24 +491,64 @@ backup() {
 	# Recovery can need these libraries, and the file that lists them can be outside the data directory.
 	libraries=$(ask_member 'SHOW shared_preload_libraries')
 	[ ! -s "$request_file" ] || request=(--annotation="restore_request=$(<"$request_file")")
-	backrest --type=$type --annotation="shared_preload_libraries=$libraries" "${request[@]}" "${exclude[@]}" backup
+	run_backup --type=$type --annotation="shared_preload_libraries=$libraries" "${request[@]}" "${exclude[@]}" backup
 	# The timeline may have begun while WAL went elsewhere, and a seed that lacks its history would be cloned.
 	history=$(ask_member "SELECT upper(lpad(to_hex(timeline_id), 8, '0')) || '.history' FROM pg_control_checkpoint()")
 	[[ ! -e pg_wal/$history || -e pg_wal/archive_status/$history.ready ]] || backrest archive-push "pg_wal/$history"
+}
+
+backup() {	# host and port of a standby, which can be empty
+	local standby_host=${1:-} standby_port=${2:-}
+	[[ $from_standby == n || $# != 0 ]] ||
+		say "QUANTADB_BACKUP_STANDBY needs a standby's host and port as arguments; see \"quantadb-backup settings\""
+	remove_abandoned_copy
+	in_each_repository back_up_to_repository
 	[[ ! -e $needed_file || $(<$needed_file) != "$(describe_place)" ]] || rm -f $needed_file
 }
 
+# Could this standby continue the archive?  It creates no directory, because the primary might be unable to use that.
+check_repository() {
+	local info archive path probe
+	info=$(print_info)
+	require_readable "$info"
+	archive=$(jq -r '.[0].archive | max_by(.database.id).id // empty' <<<"$info")
+	[ -n "$archive" ] || die "\"$repository\" has no archive of this cluster; does the primary use another place?"
+	if is_file_system; then
+		for path in "$repository"/{archive/$stanza/"$archive",backup/$stanza}; do
+			[ -d "$path" ] || continue
+			probe=$(mktemp "$path/check.XXXXXX") || die "could not write to \"$repository\""
+			rm "$probe"
+		done
+	else
+		probe=check.$(sed -n 's/^member=//p' quantadb/identity)
+		(exec_pgbackrest repo-put "$probe") <<<check || die "could not write to \"$repository\""
+		(exec_pgbackrest repo-rm "$probe") || say "could not remove \"$repository/$probe\""
+	fi
+}
+
+# Exit status 2 would mean that this script is too old to know the subcommand.
+check() {
+	trap 'exit $(($? != 0))' EXIT
+	[ "${QUANTADB_BACKUP_CHECK:-}" != off ] || return 0
+	use_member "$PWD"
+	in_each_repository check_repository
+}
+
 print_settings() {
+	local standby=''
 	local interval=${QUANTADB_BACKUP_INTERVAL:-1d} timeout=${QUANTADB_ARCHIVE_TIMEOUT:-60s} time='^[0-9]+ ?(s|min|h|d)?$'
 	[[ $interval =~ $time ]] || die "QUANTADB_BACKUP_INTERVAL must be a time such as 30min, 6h or 1d"
 	[[ ${QUANTADB_BACKUP_TIME:-00:00} =~ ^([01][0-9]|2[0-3]):[0-5][0-9]$ ]] || die "QUANTADB_BACKUP_TIME must be a time of day in UTC, such as 02:30"
 	[[ $timeout =~ $time ]] || die "QUANTADB_ARCHIVE_TIMEOUT must be a time such as 60s or 5min"
 	[[ ${QUANTADB_VERIFY_INTERVAL:-0} =~ $time ]] || die "QUANTADB_VERIFY_INTERVAL must be a time such as 12h or 7d"
+	[[ ${QUANTADB_BACKUP_CHECK:-on} =~ ^(on|off)$ ]] || die "QUANTADB_BACKUP_CHECK must be \"on\" or \"off\""
+	# shellcheck disable=SC2016 # the server's shell expands these
+	[ "$from_standby" = n ] || standby=' "$1" "$2"'
 	cat <<-END
 		archive_mode = on
 		archive_command = '$self pgbackrest-archive %p'
 		archive_timeout = '$timeout'
-		quantadb.backup_command = '$self backup'
+		quantadb.backup_command = '$self backup$standby'
 		quantadb.backup_interval = '$interval'
 	END
 	[ -z "${QUANTADB_BACKUP_TIME:-}" ] || echo "quantadb.backup_time = '$QUANTADB_BACKUP_TIME'"
@@ -342,8 +588,8 @@ ask_store() {
 	local status
 	while :; do
 		status=0
-		interruptibly pgbackrest --no-config --repo1-path="$repository" --log-level-console=off --log-level-stderr=warn "$@" \
-			>"$work/output" 2>"$work/errors" || status=$?
+		interruptibly exec_pgbackrest "${quietly[@]}" "$@" >"$work/mixed" 2>"$work/errors" || status=$?
+		divert_warnings <"$work/mixed" >"$work/output"
 		cat "$work/errors" >&2
 		if is_outage $status || mentions_outage "$work/errors" "$work/output"; then
 			pause_for_store
@@ -365,13 +611,8 @@ describe_cluster() {	# name, ID, "again" for the second reading
 	local written=0 files=0
 	repository=$prefix/$1/$2
 	ask_store --stanza=$stanza --output=json info || die "could not read repository \"$repository\""
-	# With a wrong passphrase, pgBackRest quotes raw bytes in its message, which is not valid JSON.
-	LC_ALL=C tr -d '\000-\037' <"$work/output" >"$work/info"
-	# The codes mean: ok, no stanza, no backup, and an incomplete stanza.
-	if ! jq -e 'length == 1 and (.[0].status.code | IN(0, 1, 2, 3))' "$work/info" >/dev/null; then
-		jq -r '.[].repo[].status.message' "$work/info" >&2
-		die "could not read repository \"$repository\"; check PGBACKREST_REPO1_CIPHER_TYPE and PGBACKREST_REPO1_CIPHER_PASS"
-	fi
+	drop_control_bytes <"$work/output" >"$work/info"
+	require_readable "$(<"$work/info")"
 	if jq -e '.[0].backup == []' "$work/info" >/dev/null; then
 		list_store "$1/$2" --recurse
 		# pgBackRest copies the manifest into backup.history when a backup is complete, and then writes backup.info.
@@ -411,12 +652,31 @@ describe_clusters() {
 }
 
 list_backups() {
-	describe_clusters
-	jq -rs 'sort_by([.backups[].stop, .written] | max)[] | .path,
-		(.backups[] | "    \(.stop | todate)  \(.type)  \(.name)"), (select(.backups == []) | "    no backup")' "$work/clusters"
+	local number
+	for number in "${chosen_stores[@]}"; do
+		use_store "$number"
+		[ ${#chosen_stores[@]} = 1 ] || echo "store $number:"
+		describe_clusters
+		jq -rs 'sort_by([.backups[].stop, .written] | max)[] | .path,
+			(.backups[] | "    \(.stop | todate)  \(.type)  \(.name)"), (select(.backups == []) | "    no backup")' \
+			"$work/clusters"
+	done
 }
 
 # ---- restore ----
+
+# A store that has lost everything must not pass for proof that there are no backups.
+choose_store() {
+	local number
+	[ ${#chosen_stores[@]} -gt 1 ] || return 0
+	for number in "${chosen_stores[@]}"; do
+		use_store "$number"
+		say "looking in store $number; QUANTADB_BACKUP_REPO chooses another"
+		describe_clusters
+		[ "$(jq -s 'any(.files > 0 or .backups != [])' "$work/clusters")" = false ] || return 0
+	done
+	use_store "${chosen_stores[0]}"
+}
 
 # Recovery follows the newest timeline.  If the chosen backup does not lead there, an earlier one in its archive must.
 skip_discarded_backups() {
@@ -526,6 +786,7 @@ note_last_checksum() {	# path of the archive
 fetch() {	# repository, file name, destination
 	local status=0
 	repository=$1
+	use_store "$(<"$work/store")"
 	export PGBACKREST_PG1_PATH=$PWD
 	# A standby would never stop by itself.  Unlike a signal, this test also recognizes a zombie.
 	[ ! -e "$work/seeder" ] || [ -e "/proc/$(<"$work/seeder")/cwd" ] || die "the restore was interrupted"
@@ -736,6 +997,7 @@ recover() {
 	fi
 	: >"$work/fetched"
 	: >"$work/copies"
+	echo "$store" >"$work/store"
 	replay_and_stop -c "restore_command=$self fetch $(printf %q "$work") $(printf %q "$repository") %f \"%p\""
 	remove_copies
 	if [ -z "$target" ] && ! grep -qxF "$last_wal" "$work/fetched"; then
@@ -803,6 +1065,7 @@ parse_target() {	# time
 # A container keeps its variables, but they ask for one restore.  The backups of its result record them.
 drop_fulfilled_request() {
 	local from=${source%/*} path name recorded=
+	source=$QUANTADB_CLUSTER_NAME choose_store
 	source=$QUANTADB_CLUSTER_NAME describe_clusters
 	if read -r path name < <(jq -rs '[.[] | . + .backups[]] | max_by(.stop) // empty | "\(.path) \(.name)"' \
 		"$work/clusters"); then
@@ -828,10 +1091,11 @@ restore() {	# directory
 	find_server
 	use_directory "$1"
 	[[ ${QUANTADB_BACKUP:-} != on || -z ${QUANTADB_RESTORE_FROM:-}$target ]] || drop_fulfilled_request
+	choose_store
 	choose_backup
 	restore_reliable_backup
 	if [ "${source%/*}" != "$QUANTADB_CLUSTER_NAME" ]; then
-		echo "$prefix/${source%/*}" >"$directory/$original_file"
+		print_places "${source%/*}" >"$directory/$original_file"
 		sync "$directory/$original_file"
 	fi
 	if [ -n "${QUANTADB_RESTORE_FROM:-}$target" ]; then
@@ -859,6 +1123,7 @@ restore_standby() {	# directory
 	echo $$ >"$work/seeder"
 	find_server
 	use_directory "$1"
+	choose_store
 	choose_backup
 	restore_chosen_backup
 	sync "$directory"
@@ -931,7 +1196,7 @@ self=$(realpath -s "${BASH_SOURCE[0]}")
 [ "${BASH_SOURCE[0]}" = "$0" ] || return 0
 
 case ${1:-}:$# in
-settings:1 | restore:2 | list:[12] | pgbackrest:* | backup:1 | pgbackrest-archive:2 | fetch:5)
+settings:1 | restore:2 | list:[12] | pgbackrest:* | backup:[13] | pgbackrest-archive:2 | check:1 | fetch:5)
 	[ "${2:-}" != --standby ] || usage
 	;;
 verify:[12]) run_program quantadb-verify-backup "${@:2}" ;;
@@ -945,14 +1210,15 @@ case $1 in
 settings) print_settings ;;
 restore) begin_work; if [ $# = 3 ]; then restore_standby "$3"; else restore "$2"; fi; outcome=0 ;;
 list) source=${2:-$QUANTADB_CLUSTER_NAME}; begin_work; list_backups; outcome=0 ;;
-pgbackrest) use_member "${PGDATA:-.}"; backrest "${@:2}" ;;
-backup) use_member "$PWD"; backup ;;
+pgbackrest) use_member "${PGDATA:-.}"; use_repository "$store"; backrest "${@:2}" ;;
+backup) use_member "$PWD"; backup "${@:2}" ;;
+check) check ;;
 pgbackrest-archive)
 	if hosts_only_a_guest; then
 		skip_wal_of_host "$2"
 	else
 		use_member "$PWD"
-		exclusively archive "$2"
+		in_each_repository exclusively archive "$2"
 	fi
 	;;
 fetch) work=$2; fetch "${@:3}" ;;

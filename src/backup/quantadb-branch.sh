@@ -84,10 +84,10 @@ connect_to_origin() {
 	[ "${lock[3]:-}" != "$port" ] || die "port $port belongs to the original"
 	find_superuser
 	mkfifo "$work/queries" "$work/answers"
-	disable_timeouts "$origin"
+	override_defaults "$origin"
 	PGOPTIONS="$PGOPTIONS -c search_path=pg_catalog" \
-		psql -XAtqw --set=ON_ERROR_STOP=1 --host="${lock[4]:-}" --port="${lock[3]:-}" \
-		--username="${POSTGRES_USER:-postgres}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}" \
+		psql -XAtqw --set=ON_ERROR_STOP=1 --host="$(print_socket_path "$origin" "${lock[4]:-}")" \
+		--port="${lock[3]:-}" --username="${POSTGRES_USER:-postgres}" --dbname="${PGBACKREST_PG1_DATABASE:-postgres}" \
 		<"$work/queries" >"$work/answers" &
 	helper=$!
 	exec {to_origin}>"$work/queries" {from_origin}<"$work/answers"

@@ -82,7 +82,7 @@ verify() {
 	unset QUANTADB_RESTORE_FROM PGBACKREST_TABLESPACE_MAP PGBACKREST_LINK_ALL PGBACKREST_LINK_MAP PGBACKREST_DB_INCLUDE PGBACKREST_DB_EXCLUDE
 	find_server
 	choose_backup
-	claim_verify_directory
+	[ -n "$verify_directory" ] || claim_verify_directory
 	measure_room
 	[ "$room" -gt $((backup_size * 11 / 10 >> 20)) ] ||
 		die "backup $backup_name has $((backup_size >> 20)) MB, but \"$verify_directory\" has room for only $room MB; set QUANTADB_VERIFY_PATH"
@@ -96,7 +96,15 @@ verify() {
 	if [ "$(control_value 'Data page checksum version')" != 0 ]; then
 		interruptibly pg_checksums --check --pgdata="$directory" >&2 || die "backup $backup_name contains damaged pages"
 	fi
-	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal"
+	echo "verified backup $backup_name of ${repository#"$prefix"/}, and its WAL up to segment $last_wal$where"
+}
+
+# Nothing that was fetched from one store may stand in for a file of the next.
+discard_copy() {
+	kill "$helper"
+	wait "$helper" || true
+	helper='' directory=''
+	find "$verify_directory" "$work" -mindepth 1 -delete
 }
 
 [[ $# -le 1 && ${1:-} != --standby ]] || usage
@@ -107,5 +115,11 @@ use_running_version
 own_id=$(print_cluster_id .)
 command=verify source=${1:-$QUANTADB_CLUSTER_NAME${own_id:+/$own_id}}
 begin_work
-verify
+where=
+for number in "${chosen_stores[@]}"; do
+	[ -z "$helper" ] || discard_copy
+	use_store "$number"
+	[ ${#chosen_stores[@]} = 1 ] || where=", in store $number"
+	verify
+done
 outcome=0

@@ -33,12 +33,14 @@ sub skip_unless_supported
 	return plan(skip_all => 'this pgBackRest does not support this version of PostgreSQL');
 }
 
-# Takes more variables.  Without them, the store is a directory.  Backups and segment switches happen only on request.
+# Takes more variables.  Without them, the store is a directory.  Backups and segment switches happen only on request,
+# and standbys do not test the store.
 sub new
 {
 	my ($class, $c, %more) = @_;
 	my $self = bless { cluster => $c, env => { PATH => "$ENV{PG_BINDIR}:$ENV{PATH}", TMPDIR => $c->{dir},
-			QUANTADB_CLUSTER_NAME => 'shop', QUANTADB_BACKUP_PATH => "$c->{dir}/store", %more } }, $class;
+			QUANTADB_CLUSTER_NAME => 'shop', QUANTADB_BACKUP_PATH => "$c->{dir}/store",
+			QUANTADB_BACKUP_CHECK => 'off', %more } }, $class;
 	QuantaCluster::run_ok(@{ $c->node(1)->{enter} }, 'mkdir', "$c->{dir}/store");
 	my ($settings) = $self->run(['settings'], QUANTADB_BACKUP_INTERVAL => 0, QUANTADB_ARCHIVE_TIMEOUT => 0) =~ /^0 (.*)/s
 	  or die 'could not print the settings';
