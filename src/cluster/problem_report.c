@@ -18,6 +18,7 @@
 #include "base/archived.h"
 #include "base/feature.h"
 #include "base/monitor/usage.h"
+#include "base/monitor/user_slots.h"
 #include "base/router/shmem.h"
 #include "base/monitor/vitals.h"
 #include "base/write_refusal.h"

@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 
 #include "base/feature.h"
+#include "base/monitor/user_slots.h"
 #include "base/router/pool.h"
 #include "base/router/shmem.h"
 #include "base/views.h"

@@ -17,6 +17,7 @@
 
 #include "base/archived.h"
 #include "base/datadir/listing.h"
+#include "base/monitor/user_slots.h"
 #include "base/router/pool.h"
 #include "base/router/shmem.h"
 

@@ -8,6 +8,7 @@
 #include "postgres.h"
 
 #include "base/feature.h"
+#include "base/monitor/user_slots.h"
 #include "core/problems/list.h"
 #include "http/http.h"
 #include "multimaster/peers.h"

@@ -11,7 +11,7 @@
 #include "slots/list_codec.h"
 
 #include "base/callbacks.h"
-#include "base/monitor/usage.h"
+#include "base/monitor/user_slots.h"
 
 /* Load the last list that this node wrote or replayed.  Returns false if it is missing or unreadable. */
 extern bool qdb_slot_list_load(const char *path, QdbSlotList *list);

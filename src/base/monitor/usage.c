@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * usage.c
- *		Measure slots, disks, connections and transaction IDs.
+ *		Measure disks, connections and transaction IDs.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,56 +10,15 @@
 #include "access/multixact.h"
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
-#include "access/xlogrecovery.h"
 #include "miscadmin.h"
-#include "server/slots.h"
 #include "server/stored.h"
 #include "storage/proc.h"
 #include "utils/guc.h"
 
-#include "base/callbacks.h"
 #include "base/datadir/volume.h"
-#include "core/wal/retain.h"
 
 /* SetMultiXactIdLimit() stops this far before the wraparound, and does not export its limit. */
 #define MULTIXACT_MARGIN	3000000
-
-bool
-qdb_is_own_slot(const char *name)
-{
-	return strcmp(name, QDB_MEMBERS_SLOT) == 0 || strcmp(name, QDB_CATALOG_SLOT) == 0 ||
-		(QDB_HAS_CONFLICT_SLOT && strcmp(name, QDB_CONFLICT_SLOT) == 0);
-}
-
-int
-qdb_read_user_slots(QdbSlotUsage **usage)
-{
-	XLogRecPtr	end = RecoveryInProgress() ? GetXLogReplayRecPtr(NULL) : GetFlushRecPtr(NULL);
-	int			n = 0;
-
-	*usage = palloc((max_replication_slots + 1) * sizeof(QdbSlotUsage));
-	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots; i++)
-	{
-		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
-		QdbSlotUsage *entry = &(*usage)[n];
-		ReplicationSlotPersistentData data;
-
-		SpinLockAcquire(&slot->mutex);
-		data = slot->data;
-		entry->active = qdb_slot_is_held(slot);
-		SpinLockRelease(&slot->mutex);
-		if (!slot->in_use || data.persistency != RS_PERSISTENT || qdb_is_own_slot(NameStr(data.name)))
-			continue;
-		entry->name = data.name;
-		entry->logical = data.database != InvalidOid;
-		entry->lost = qdb_data_is_lost(&data);
-		entry->kept_bytes = data.restart_lsn == InvalidXLogRecPtr ? -1 : (int64) (end - Min(end, data.restart_lsn));
-		n++;
-	}
-	LWLockRelease(ReplicationSlotControlLock);
-	return n;
-}
 
 int
 qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS])

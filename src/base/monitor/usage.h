@@ -12,15 +12,6 @@
 
 #include "base/base.h"
 
-typedef struct QdbSlotUsage
-{
-	NameData	name;
-	bool		logical;
-	bool		lost;
-	bool		active;
-	int64		kept_bytes;		/* -1 if the slot retains no WAL */
-} QdbSlotUsage;
-
 #define QDB_NDISKS	2
 
 typedef struct QdbDiskUsage
@@ -29,12 +20,6 @@ typedef struct QdbDiskUsage
 	int64		free_bytes;
 	int64		size_bytes;		/* also counts what only root can use */
 } QdbDiskUsage;
-
-/* Is this an internal slot of QuantaDB or PostgreSQL, as opposed to a user slot? */
-extern bool qdb_is_own_slot(const char *name);
-
-/* Persistent slots other than QuantaDB's own, in a palloc'd array.  Returns their number. */
-extern int	qdb_read_user_slots(QdbSlotUsage **usage);
 
 /* Returns the number of file systems whose size is known. */
 extern int	qdb_read_disks(QdbDiskUsage disks[QDB_NDISKS]);
