@@ -107,8 +107,16 @@ drop_met_need(void)
 	if (backups->success_us == judged_us)
 		return;
 	judged_us = backups->success_us;
-	if (strcmp(backups->node, qdb_co.self.name) != 0 && stat(NEEDED_PATH, &st) == 0 &&
-		st.st_mtim.tv_sec * USECS_PER_SEC + st.st_mtim.tv_nsec / 1000 < backups->success_us)
+	if (strcmp(backups->node, qdb_co.self.name) == 0)
+		return;
+	if (stat(NEEDED_PATH, &st) != 0)
+	{
+		if (errno != ENOENT)
+			ereport(LOG,
+					(errcode_for_file_access(),
+					 errmsg("[cluster] could not stat file \"%s\": %m", NEEDED_PATH)));
+	}
+	else if (st.st_mtim.tv_sec * USECS_PER_SEC + st.st_mtim.tv_nsec / 1000 < backups->success_us)
 		qdb_discard_file(NEEDED_PATH);
 }
 

@@ -116,6 +116,9 @@ $c->init(1);
 await_backup(1);
 $c->join_copy($_) for 2, 3;
 $c->wait_complete;
+is(QuantaCluster::run_ok(@{ $c->node(2)->{enter} }, 'env', '--chdir', $c->node(2)->{data},
+		assignments(TMPDIR => "$dir/tmp"), 'sh', '-c', '"$0" check 2>&1; printf $?', $script), 0,
+	'a standby can read and write the store');
 
 # The target time is in a later second than the end of the first backup.
 $c->sql_becomes(1, q{SELECT now() > last_success + '1s' FROM quantadb_backups}, 't', 'a second has passed');
