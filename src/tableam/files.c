@@ -55,6 +55,9 @@ static List *changed = NIL;
 /* Those of ours that had no page when they were checked.  The commit checks them again. */
 static List *still_empty = NIL;
 
+/* No relation has changed since this database was found to have none of ours. */
+static bool lacks_tables = false;
+
 static void on_transaction(XactEvent event, void *arg);
 
 /*
@@ -66,6 +69,7 @@ note_change(Datum arg, Oid relid)
 {
 	MemoryContext old;
 
+	lacks_tables = false;
 	if (!OidIsValid(relid) || !IsTransactionState() || !TransactionIdIsValid(GetTopTransactionIdIfAny()) ||
 		(changed != NIL && llast_oid(changed) == relid))
 		return;
@@ -114,6 +118,17 @@ database_has_our_tables(void)
 	systable_endscan(scan);
 	table_close(catalog, AccessShareLock);
 	return found;
+}
+
+bool
+qdb_database_may_have_tables(void)
+{
+	if (!qdb_tables_are_used && !lacks_tables)
+	{
+		qdb_tables_are_used = database_has_our_tables();
+		lacks_tables = !qdb_tables_are_used;
+	}
+	return qdb_tables_are_used;
 }
 
 /* Did the table have this file and access method before this transaction? */
@@ -292,6 +307,24 @@ check_conversion(const RangeVar *name)
 }
 
 static void
+run_block(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUtilityContext context,
+		  ParamListInfo params, QueryEnvironment *env, DestReceiver *dest, QueryCompletion *qc)
+{
+	AttrNumber	outer = qdb_column_of_records;
+
+	qdb_column_of_records = qdb_column_of_block((DoStmt *) pstmt->utilityStmt);
+	PG_TRY();
+	{
+		prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
+	}
+	PG_FINALLY();
+	{
+		qdb_column_of_records = outer;
+	}
+	PG_END_TRY();
+}
+
+static void
 process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *env, DestReceiver *dest, QueryCompletion *qc)
 {
@@ -304,7 +337,10 @@ process_utility(PlannedStmt *pstmt, const char *query, bool read_only, ProcessUt
 		(void) set_config_option("default_table_access_method", "heap", PGC_USERSET, PGC_S_SESSION,
 								 GUC_ACTION_SAVE, true, 0, false);
 	}
-	prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
+	if (IsA(pstmt->utilityStmt, DoStmt) && qdb_database_may_have_tables())
+		run_block(pstmt, query, read_only, context, params, env, dest, qc);
+	else
+		prev_process_utility(pstmt, query, read_only, context, params, env, dest, qc);
 	if (level != 0)
 		AtEOXact_GUC(true, level);
 	if (converts && qdb_tables_are_used)

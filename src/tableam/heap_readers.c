@@ -7,7 +7,7 @@
  * the middle of its values.  It reads the buffers directly, and no callback of the access method sees that.  We
  * therefore check its argument before the call.  A function is recognized by its symbol, whatever its name in SQL.
  *
- * The same hooks guard the triggers that system_columns.c finds.
+ * The same hooks guard the functions that system_columns.c finds.
  *
  * The other extensions of PostgreSQL check the access method themselves; t/heap_inspectors_change_no_row tries them.
  *
@@ -70,10 +70,17 @@ typedef enum Guard
 {
 	GUARD_NONE,
 	GUARD_READER,
-	GUARD_TRIGGER
+	GUARD_RECORDS
 } Guard;
 
-/* The function of a trigger is looked up after its table has been opened. */
+static bool
+is_procedural(HeapTuple function)
+{
+	Oid			language = ((Form_pg_proc) GETSTRUCT(function))->prolang;
+
+	return language != INTERNALlanguageId && language != ClanguageId && language != SQLlanguageId;
+}
+
 static Guard
 choose_guard(Oid function)
 {
@@ -84,8 +91,8 @@ choose_guard(Oid function)
 		return GUARD_NONE;
 	if (find_reader(row) != NULL)
 		guard = GUARD_READER;
-	else if (qdb_tables_are_used && qdb_column_of_trigger(row) != InvalidAttrNumber)
-		guard = GUARD_TRIGGER;
+	else if (is_procedural(row) && qdb_database_may_have_tables() && qdb_column_of_function(row) != InvalidAttrNumber)
+		guard = GUARD_RECORDS;
 	ReleaseSysCache(row);
 	return guard;
 }
@@ -160,8 +167,8 @@ on_call(FmgrHookEventType event, FmgrInfo *function, Datum *private)
 
 	if (guard == GUARD_READER)
 		function->fn_addr = call_reader;
-	else if (guard == GUARD_TRIGGER)
-		qdb_guard_trigger(function);
+	else if (guard == GUARD_RECORDS)
+		qdb_guard_records(function);
 	if (next_call != NULL)
 		next_call(event, function, private);
 }

@@ -54,6 +54,13 @@ sub trigger
 		CREATE TRIGGER f $when ON t FOR EACH ROW WHEN (" . ($condition // 'true') . ') EXECUTE FUNCTION f();';
 }
 
+sub function
+{
+	my ($name, $arguments, $body) = @_;
+	return "CREATE FUNCTION $name($arguments) RETURNS text LANGUAGE plpgsql
+		AS \$\$DECLARE r record; BEGIN $body; END\$\$;";
+}
+
 my $update = q{UPDATE t SET v = 'x' WHERE id = 2 RETURNING v};
 my %refused = (
 	(map { ($_ => "SELECT $_ FROM t") } qw(xmin cmin cmax)),
@@ -78,6 +85,10 @@ my %refused = (
 	'a trigger before an update' => trigger('BEFORE UPDATE', 'NEW.v := OLD.xmin') . $update,
 	'a trigger after a delete' => trigger('AFTER DELETE', 'r := OLD; PERFORM r . "xmin"')
 	  . 'DELETE FROM t WHERE id = 2 RETURNING id',
+	'a record' => function('g', '', 'SELECT * INTO r FROM t WHERE id = 1; RETURN r.xmin') . 'SELECT g()',
+	'a record in a loop' => 'DO $$DECLARE r t; BEGIN FOR r IN TABLE t LOOP PERFORM r.xmin; END LOOP; END$$; SELECT 1',
+	'a function that is given OLD' => function('g', 'given record', 'RETURN given.xmin')
+	  . trigger('BEFORE UPDATE', 'NEW.v := g(OLD)') . $update,
 	'a replaced trigger' => trigger('AFTER UPDATE', 'NULL') . "UPDATE t SET v = 'x' WHERE id = 1;
 		CREATE OR REPLACE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM OLD.CMIN; RETURN NEW; END';
 		$update");
@@ -96,7 +107,10 @@ my %equal = (
 		SELECT xmin = $own, cmin, cmax, xmax FROM t WHERE id > 2",
 	'RETURNING' => "UPDATE parts SET v = 'x' RETURNING xmin = $own, xmax",
 	'a subtransaction' => "SAVEPOINT s; $update; RELEASE s; SELECT xmin = $own, age(xmin) FROM t WHERE id = 2",
-	'NEW in a trigger' => trigger('AFTER UPDATE', "ASSERT NEW.xmin = $own") . $update,
+	'NEW in a trigger' => trigger('AFTER UPDATE', "ASSERT ''||NEW.xmin = ${own}::text") . $update,
+	'records beside xmin of a catalog' => trigger('AFTER UPDATE', 'NULL')
+	  . function('g', '', "PERFORM c.xmin FROM pg_class c; UPDATE t SET v = 'x'; SELECT id INTO r FROM t; RETURN 1")
+	  . function('h', '', 'SELECT * INTO r FROM t WHERE id = 1; RETURN r.id') . 'SELECT h(), g(), h()',
 	'OLD of a new row' => 'INSERT INTO t VALUES (3);' . trigger('BEFORE UPDATE', "NEW.v := OLD.xmin = $own")
 	  . q{UPDATE t SET v = 'x' WHERE id = 3 RETURNING v},
 	'xmax of a lock' => "SELECT FROM t WHERE id = 1 FOR SHARE; SELECT xmax = $own FROM t WHERE id = 1",
@@ -122,6 +136,9 @@ for my $state ('recent', 'frozen')
 like(outcome('SELECT xmin FROM quantadb.t'), $refusal, 'a frozen row is refused too');
 
 $p->do('SET search_path = quantadb');
+$p->do(function('first', '', 'SELECT * INTO r FROM quantadb.t; RETURN r.xmin'));
+like(($t->{c}->sql_try(1, 'SELECT quantadb.first()'))[2], qr/cannot read system column "xmin"/,
+	'a function is guarded before its session has opened such a table');
 like(outcome('INSERT INTO t VALUES (3); INSERT INTO t VALUES (4), (4) ON CONFLICT (id) DO UPDATE SET v = 1'),
 	qr/^21000 /, 'ON CONFLICT recognizes a row of its own command');
 for my $action ('NOTHING', 'UPDATE SET v = 1')
