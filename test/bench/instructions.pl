@@ -10,8 +10,8 @@ use Test::More;
 plan skip_all => 'valgrind is not installed' unless -x '/usr/bin/valgrind';
 
 sub often { my ($sql) = @_; return (3000, "DO 'BEGIN FOR i IN 1..3000 LOOP $sql; COMMIT; END LOOP; END'") }
-my $c = QuantaCluster->new(n => 1, conf => "shared_buffers = 128MB\nwork_mem = 64MB\njit = off\nfsync = off\nautovacuum = off
-max_prepared_transactions = 1\n");
+my $c = QuantaCluster->new(n => 1, conf => "shared_buffers = 128MB\nwork_mem = 64MB\njit = off\nfsync = off
+autovacuum = off\nmax_prepared_transactions = 1\n");
 my @cases = (
 	[ 'COPY, a row', 40000, "COPY plain FROM '$c->{dir}/rows'" ],
 	[ 'insertion of one row', often('INSERT INTO history VALUES (i, i, i, now())') ],
@@ -38,7 +38,8 @@ $c->sql(1, "SET search_path = $_; SET default_table_access_method = $_;
 	CREATE TABLE updated AS TABLE plain; CREATE TABLE few AS SELECT id, balance FROM plain WHERE id <= 10;
 	CREATE TABLE narrow AS SELECT id, balance FROM plain WHERE id <= 4000; ALTER TABLE narrow ADD PRIMARY KEY (id);
 	CREATE TABLE history (a int, b int, c int, at timestamp); COPY plain TO '$c->{dir}/rows';
-	VACUUM ANALYZE plain, keyed, updated, few, narrow; UPDATE updated SET balance = 1 WHERE id % 2 = 0") for qw(heap quantadb);
+	VACUUM ANALYZE plain, keyed, updated, few, narrow;
+	UPDATE updated SET balance = 1 WHERE id % 2 = 0") for qw(heap quantadb);
 $c->stop(1);
 
 sub instructions

@@ -203,7 +203,7 @@ sub contents
 	my ($self) = @_;
 	my $m = $self->{monitor};
 	my @lines;
-	for my $t (qw(t c audit p e n))
+	for my $t (qw(t c audit p e), $m->selectrow_array('SELECT count(*) FROM n') ? 'n' : ())
 	{
 		my $rows = $m->selectall_arrayref("SELECT * FROM every_way('SELECT x::text FROM $t x')");
 		push @lines, "$t: " . ($rows ? text_of($rows) : $m->errstr);
@@ -253,7 +253,8 @@ sub run
 		}
 		push @trace, $self->finish;
 		push @trace, map { "at the end: $_" } $self->contents;
-		for my $vacuum (grep { !$script->{skip} || !/$script->{skip}/ } 'VACUUM (TRUNCATE false) t, c, audit, e', 'VACUUM (FREEZE) t, p, n')
+		for my $vacuum (grep { !$script->{skip} || !/$script->{skip}/ } 'VACUUM (TRUNCATE false) t, c, audit, e',
+			'VACUUM (FREEZE) t, p, n')
 		{
 			must($self->{monitor}, $vacuum);
 		}

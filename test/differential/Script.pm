@@ -313,7 +313,8 @@ sub setup
 		'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (5) TO (10) WITH (autovacuum_enabled = off)',
 		'CREATE TABLE p2 PARTITION OF p DEFAULT WITH (autovacuum_enabled = off)',
 		'CREATE TABLE e (id int PRIMARY KEY, r int4range, EXCLUDE USING gist (r WITH &&) ' . one('', 'DEFERRABLE INITIALLY DEFERRED') . ') WITH (autovacuum_enabled = off)');
-	push @sql, 'CREATE TABLE n (id int PRIMARY KEY, k int, w ' . one(qw(int2 int8)) . ') WITH (autovacuum_enabled = off)',
+	my $type = one(qw(int2 int8));
+	push @sql, "CREATE TABLE n (id int PRIMARY KEY, k int, w $type) WITH (autovacuum_enabled = off)",
 	  'INSERT INTO n SELECT i, 0, ' . one('NULL', 'i') . " FROM generate_series(1, $narrow_ids * 3 / 4) i";
 	push @sql, 'CREATE INDEX n_k ON n (k)' if chance(0.3);
 	push @sql, 'CREATE INDEX t_k ON t ' . one('', '', 'USING hash ', 'USING brin ') . '(k)' if chance(0.6);

@@ -105,14 +105,16 @@ sub life_cycle
 		run_sql('DROP TABLE IF EXISTS t', "CREATE TABLE t ($columns{narrow} $key)");
 		return wal_of($load, 'SELECT count(n) FROM t', sub { end_reader() if $reader }, 'VACUUM t', 'VACUUM FREEZE t');
 	};
-	run_sql("COPY (SELECT i, i, timestamp '2025-01-01' + i * interval '1s' FROM generate_series(1, $rows) i) TO '$file'");
+	run_sql("COPY (SELECT i, i, timestamp '2025-01-01' + i * interval '1s' FROM generate_series(1, $rows) i)
+		TO '$file'");
 
 	# The first of these commands in a database also write WAL for the catalogs.
 	$cycle->('', 'SELECT');
 	return (
-		[ 'WAL to load, read, vacuum and freeze', $cycle->('', "COPY t FROM '$file'"), 0.45 ],
-		[ 'the same, with one index', $cycle->(', PRIMARY KEY (id)', "COPY t FROM '$file'"), 0.65 ],
-		[ 'the same, no index, subtransactions, long reader', $cycle->('', sub { begin_reader(); run_sql($batches) }), 0.65 ]);
+		[ 'WAL to load, read, vacuum and freeze', $cycle->('', "COPY t FROM '$file'"), 0.32 ],
+		[ 'the same, with one index', $cycle->(', PRIMARY KEY (id)', "COPY t FROM '$file'"), 0.53 ],
+		[ 'the same, no index, subtransactions, long reader',
+			$cycle->('', sub { begin_reader(); run_sql($batches) }), 0.45 ]);
 }
 
 sub single_inserts
@@ -122,7 +124,7 @@ sub single_inserts
 	my $before = pages('appended');
 	run_sql('VACUUM appended', $insert) for 1 .. 7;
 	return ([ 'pages of narrow single-row inserts', $before, 1 ],
-		[ 'the same, 8 times with VACUUM in between', pages('appended'), 0.85 ]);
+		[ 'the same, 8 times with VACUUM in between', pages('appended'), 0.7 ]);
 }
 
 sub random_updates
@@ -188,7 +190,7 @@ sub queue
 		begin_reader();
 		run_sql(transactions($jobs, $take, $shape eq 'narrow'));
 		push @figures, [ "instructions of a job queue, $shape, long reader",
-			instructions_of($table, transactions(50, $take, $shape eq 'narrow')), 1.2 ];
+			instructions_of($table, transactions(50, $take, $shape eq 'narrow')), 1 ];
 		end_reader();
 	}
 	return @figures;
@@ -207,7 +209,7 @@ sub range_scans
 		run_sql($shape eq 'wide' ? "UPDATE $table SET n = 1" :
 			  transactions($ROWS / 20, "UPDATE $table SET n = 1 WHERE id BETWEEN i * 20 - 19 AND i * 20", 1), $scans);
 		push @figures, [ "instructions of range scans after an update, $shape, long reader",
-			instructions_of($table, $scans), 1.2 ];
+			instructions_of($table, $scans), 0.8 ];
 		end_reader();
 	}
 	return @figures;
@@ -230,7 +232,7 @@ sub orders
 	my @figures = [ 'instructions of a TPC-C-like mix', instructions_of('orders', $plain), 1.02 ];
 	begin_reader();
 	run_sql($nested);
-	push @figures, [ 'the same, subtransactions, long reader', instructions_of('orders_old', $nested), 1.2 ];
+	push @figures, [ 'the same, subtransactions, long reader', instructions_of('orders_old', $nested), 1.1 ];
 	end_reader();
 	return @figures;
 }

@@ -39,7 +39,7 @@ DECLARE
 	cost numeric;
 	note text;
 BEGIN
-	PERFORM discount, last, tax FROM customer JOIN warehouse USING (w) WHERE w = 1 AND d = dd AND c = cc;
+	PERFORM ROW(discount, last, tax) FROM customer JOIN warehouse USING (w) WHERE w = 1 AND d = dd AND c = cc;
 	UPDATE district SET next_o = next_o + 1 WHERE w = 1 AND d = dd RETURNING next_o - 1 INTO oo;
 	INSERT INTO orders VALUES (1, dd, oo, cc, '2025-01-02', NULL, n);
 	INSERT INTO new_order VALUES (1, dd, oo);
@@ -57,7 +57,7 @@ CREATE PROCEDURE pay(dd int, cc int) LANGUAGE plpgsql AS $$
 BEGIN
 	UPDATE warehouse SET ytd = ytd + 10 WHERE w = 1;
 	UPDATE district SET ytd = ytd + 10 WHERE w = 1 AND d = dd;
-	PERFORM c, balance FROM customer WHERE w = 1 AND d = dd AND last = 'name' || cc / 3;
+	PERFORM ROW(c, balance) FROM customer WHERE w = 1 AND d = dd AND last = 'name' || cc / 3;
 	UPDATE customer SET balance = balance - 10, payments = payments + 1 WHERE w = 1 AND d = dd AND c = cc;
 	INSERT INTO history VALUES (1, dd, cc, '2025-01-02', 10, 'warehouse district');
 END $$;
@@ -66,8 +66,8 @@ CREATE PROCEDURE show_order(dd int, cc int) LANGUAGE plpgsql AS $$
 DECLARE
 	oo int := (SELECT max(o) FROM orders WHERE w = 1 AND d = dd AND c = cc);
 BEGIN
-	PERFORM balance, last FROM customer WHERE w = 1 AND d = dd AND c = cc;
-	PERFORM i, quantity, amount, delivered FROM order_line WHERE w = 1 AND d = dd AND o = oo;
+	PERFORM ROW(balance, last) FROM customer WHERE w = 1 AND d = dd AND c = cc;
+	PERFORM ROW(i, quantity, amount, delivered) FROM order_line WHERE w = 1 AND d = dd AND o = oo;
 END $$;
 
 CREATE PROCEDURE deliver() LANGUAGE plpgsql AS $$

@@ -21,7 +21,7 @@ sub twin
 	return ($? >> 8, $out);
 }
 
-my ($code, $out) = twin('subject=heap', 'tamper=1', 'seed=100', 'seeds=10', 'most=1', 'steps=40', 'shorten=5');
+my ($code, $out) = twin('subject=heap', 'tamper=1', 'seed=100', 'seeds=10', 'most=1', 'steps=40', 'shorten=1');
 like($out, qr/^not ok - seed \d+ .*differs; again with/m, 'updates that are lost are found');
 isnt($code, 0, 'and make the fuzzer fail');
 ($code, $out) = twin($ENV{QUANTADB_FUZZ_SECONDS} ? "seconds=$ENV{QUANTADB_FUZZ_SECONDS}" : qw(seeds=2 seconds=3600),

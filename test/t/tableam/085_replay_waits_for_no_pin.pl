@@ -76,8 +76,8 @@ ok(old_reader('rows inserted by a transaction that rolled back', 'BEGIN', q{INSE
 	'and needs no conflict');
 
 # A new session, because one that has caused a conflict may cool up to its horizon.
-$p->do(q{CREATE TABLE parent AS SELECT generate_series(1, 200) id, repeat('p', 100) v; CREATE TABLE log (i int, v text)});
-$p->do('CREATE TABLE ahead (i int, v text); CREATE TABLE locked (id int, v text)');
+$p->do(q{CREATE TABLE parent AS SELECT generate_series(1, 200) id, repeat('p', 100) v});
+$p->do("CREATE TABLE $_ (id int, v text)") for qw(log ahead locked);
 sub one_by_one { my ($sql) = @_; return "DO 'BEGIN FOR i IN 1..200 LOOP $sql; COMMIT; END LOOP; END'" }
 my $insert = one_by_one(q{INSERT INTO log VALUES (i, repeat(''l'', 100))});
 for my $case (
@@ -96,7 +96,7 @@ if ($QuantaTable::am eq 'quantadb')
 	my $cold = q{SELECT count(*) FROM quantadb_page_items('log', 0) WHERE inserter = 0};
 	$p->do($_) for 'TRUNCATE log', one_by_one(q{INSERT INTO log VALUES (i, repeat(''l'', 100));
 		UPDATE parent SET v = v WHERE id = 1});
-	cmp_ok(QuantaTable::value($p, $cold), '>', 50, 'inserts cool what the updates of their session have made conflicts for');
+	cmp_ok(QuantaTable::value($p, $cold), '>', 50, 'inserts cool up to a conflict that their session has logged');
 }
 is(conflicts('bufferpin'), 0, 'still no conflict over a pin');
 

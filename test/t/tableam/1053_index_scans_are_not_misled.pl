@@ -38,14 +38,15 @@ $t->{c}->wait_for(sub { QuantaTable::value($p, 'SELECT count(*) FROM pg_locks WH
 $updater->do('ROLLBACK');
 $p->do('VACUUM (INDEX_CLEANUP off, TRUNCATE off) keyed');
 $updater->do('BEGIN');
-is(QuantaTable::value($updater, 'UPDATE keyed SET n = 1 WHERE k = 21 RETURNING ctid'), $place, 'its place is used again');
+is(QuantaTable::value($updater, 'UPDATE keyed SET n = 1 WHERE k = 21 RETURNING ctid'), $place, 'its place is reused');
 $updater->do('UPDATE keyed SET n = 2 WHERE k = 21; COMMIT');
 $p->do('SELECT pg_advisory_unlock(1)');
 $checker->pg_result;
 is_deeply($p->selectcol_arrayref('TABLE compared'), [ 11, 11 ], 'the check has seen both versions, and no other row');
 
 # Most of these deletions have overflow entries.  A scan may mark their index entries dead only once they are durable.
-$p->do('CREATE TABLE gone (id int PRIMARY KEY, filler char(92)); SET enable_seqscan = off; SET enable_bitmapscan = off');
+$p->do('CREATE TABLE gone (id int PRIMARY KEY, filler char(92))');
+$p->do('SET enable_seqscan = off; SET enable_bitmapscan = off');
 $p->do(q{INSERT INTO gone SELECT generate_series(1, 100), ''});
 
 sub marked_by_scan
