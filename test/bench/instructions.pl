@@ -51,7 +51,7 @@ sub instructions
 		"$ENV{PG_BINDIR}/postgres", '--single', '-D', $copy, '-c', "search_path=$schema", 'postgres' ], '<', \"$sql\n", '>&', \my $said);
 	remove_tree($copy);
 	unlike($said, qr/ERROR|FATAL/, "it runs on $schema");
-	return ($said =~ /Collected : (\d+)/)[0];
+	return ($said =~ /Collected : ([1-9]\d*)/)[0] // die "nothing was counted: $said";
 }
 
 for my $case (@cases)

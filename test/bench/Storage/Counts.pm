@@ -154,6 +154,22 @@ sub random_updates
 	return @figures;
 }
 
+sub counted_updates
+{
+	my @figures;
+	for my $shape (@shapes)
+	{
+		my ($table, $rows) = ("updated_$shape", $ROWS / 5);
+		my $update = "UPDATE $table SET n = n + 1 WHERE id = (SELECT 1 + floor(random() * $rows)::int)";
+		create_filled($table, $shape, $rows);
+		begin_reader();
+		push @figures, [ "instructions of 0.7 random updates per row, $shape, long reader",
+			instructions_of($table, transactions(int(0.7 * $rows), $update, $shape eq 'narrow')), 1.2 ];
+		end_reader();
+	}
+	return @figures;
+}
+
 # The restart between these two evicts the pages.
 sub read_once
 {
@@ -242,6 +258,7 @@ my @workloads = (
 	life_cycle => [ \&life_cycle ],
 	single_inserts => [ \&single_inserts ],
 	random_updates => [ \&random_updates ],
+	counted_updates => [ undef, \&counted_updates ],
 	evicted => [ \&read_once, \&read_again ],
 	queue => [ undef, \&queue ],
 	range_scans => [ undef, \&range_scans ],
