@@ -91,6 +91,11 @@ for my $case (
 	$p = $t->connect_to(1);
 	ok(old_reader($name, @sql), 'and cancel no query');
 }
+$p->do($_) for 'CREATE TABLE thinned AS SELECT * FROM parent LIMIT 2', 'DELETE FROM thinned WHERE id = 1';
+caught_up();
+$p = $t->connect_to(1);
+ok(old_reader('a scan that prunes an older row', 'INSERT INTO thinned TABLE parent', 'SELECT count(*) FROM thinned'),
+	'and cancels no query');
 if ($QuantaTable::am eq 'quantadb')
 {
 	my $cold = q{SELECT count(*) FROM quantadb_page_items('log', 0) WHERE inserter = 0};
