@@ -20,7 +20,7 @@ info:
 paths:
   /:
     get:
-      summary: Same status code as /primary; returns the dashboard if the client accepts text/html
+      summary: Same status code as /primary; returns the dashboard if the client accepts text/html, and then always 200 if it also sends Upgrade-Insecure-Requests, as browsers do
       responses:
         "200": {description: The check passed, content: &root {application/json: {schema: {$ref: "#/components/schemas/Health"}}, text/html: {schema: {type: string}}}}
         "503": {description: The check failed, content: *root}
@@ -449,6 +449,7 @@ components:
         system_identifier: {type: string, description: As in pg_control_system()}
         node: {type: string}
         state: {type: string, description: As in quantadb_status()}
+        removed: {type: boolean, description: "This node was removed or its cluster was superseded, as why_not says; health is then unknown"}
         time: {type: string, description: On this node's clock}
         epoch: {type: integer}
         timeline: {type: integer}

@@ -85,7 +85,7 @@ qdb_sql_nodes(PG_FUNCTION_ARGS)
 		return (Datum) 0;
 	status = qdb_collect_status();
 	for (int i = 0; i < status->nnodes; i++)
-		put_row(fcinfo, qdb_describe_node(&status->nodes[i], now));
+		put_row(fcinfo, qdb_describe_node(status, &status->nodes[i], now));
 	return (Datum) 0;
 }
 

@@ -582,8 +582,33 @@ qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions)
 								 state->ngrants > 0 ? state->grants[state->ngrants - 1].holder : 0, regions);
 }
 
+const char *
+qdb_drain_remaining(const QdbStatus *status, const QdbNodeStatus *node)
+{
+	QdbDrainProgress progress = qdb_peer_status(node->member->id).drain;
+
+	if (node->self)
+	{
+		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
+		progress = qdb_shared->drain;
+		LWLockRelease(qdb_shared->state_lock);
+	}
+	if (status->primary == NULL)
+		return "the cluster has no primary";
+	if (node->connected && progress.drained && progress.remaining[0] != '\0')
+		return pstrdup(progress.remaining);
+	if (node->primary)
+		return "it is the primary";
+
+	/* A former primary restarts in the middle of its drain.  Its router outlives even a stop, for this long. */
+	if (!node->connected && progress.drained && progress.remaining[0] != '\0' &&
+		node->seen_ago_us / 1000 < (int64) qdb_router_linger_ms + qdb_router_timeout_ms)
+		return "its server has become unreachable during the drain, and its router may still have clients";
+	return node->connected && !progress.drained ? "it has not confirmed the drain yet" : "";
+}
+
 static QdbMemberFacts
-describe_member(const QdbNodeStatus *node)
+describe_member(const QdbStatus *status, const QdbNodeStatus *node)
 {
 	QdbMemberFacts facts = {
 		.member = node->member,
@@ -595,6 +620,7 @@ describe_member(const QdbNodeStatus *node)
 		.why_not = node->why_not,
 		.resynchronizing = node->progress.step[0] != '\0',
 		.lag_bytes = node->lag_bytes,
+		.drain_remaining = node->member->drained_us != 0 ? qdb_drain_remaining(status, node) : NULL,
 		.report = qdb_copy_problem_report(node->member->id)
 	};
 
@@ -617,11 +643,12 @@ qdb_collect_problems(const QdbStatus *status)
 		.nmembers = status->nnodes
 	};
 
+	/* A removed node knows nothing about the cluster, which is probably working. */
 	list->n = 0;
-	if (!status->member)
+	if (!status->member || qdb_shared->removed)
 		return list;
 	for (int i = 0; i < status->nnodes; i++)
-		facts.members[i] = describe_member(&status->nodes[i]);
+		facts.members[i] = describe_member(status, &status->nodes[i]);
 	facts.nregions = qdb_collect_regions(status, facts.regions);
 	qdb_judge_cluster(&facts, list);
 	qdb_call_features(cluster_problems, list, status);

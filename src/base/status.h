@@ -96,6 +96,9 @@ extern int	qdb_collect_regions(const QdbStatus *status, QdbRegionStatus *regions
 /* The problems of the whole cluster, palloc'd.  The list is empty on a server that is not a member. */
 extern QdbProblemList *qdb_collect_problems(const QdbStatus *status);
 
+/* What has not yet moved away from a drained member, or "". */
+extern const char *qdb_drain_remaining(const QdbStatus *status, const QdbNodeStatus *node);
+
 /* How long a failover would take now. */
 extern QdbEstimate qdb_estimate_now(const QdbStatus *status);
 

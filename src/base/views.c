@@ -27,8 +27,16 @@ last_seen(TimestampTz now, int64 ago_us)
 	return QDB_NULL_IF(ago_us < 0, value);
 }
 
+static const char *
+why_not_eligible(const QdbStatus *status, const QdbNodeStatus *node)
+{
+	if (!node->eligible || node->member->drained_us == 0)
+		return node->why_not;
+	return qdb_drain_remaining(status, node)[0] != '\0' ? "the node is draining" : "the node is drained";
+}
+
 QdbViewRow
-qdb_describe_node(const QdbNodeStatus *node, TimestampTz now)
+qdb_describe_node(const QdbStatus *status, const QdbNodeStatus *node, TimestampTz now)
 {
 	const QdbMember *member = node->member;
 	QdbViewRow	row = {0};
@@ -48,7 +56,7 @@ qdb_describe_node(const QdbNodeStatus *node, TimestampTz now)
 	add(&row, "lag_ms", QDB_MS(node->lag_us));
 	add(&row, "priority", QDB_INT4(member->priority));
 	add(&row, "eligible", QDB_BOOL(node->eligible && member->drained_us == 0));
-	add(&row, "why_not", QDB_TEXT(node->eligible && member->drained_us != 0 ? "the node is drained" : node->why_not));
+	add(&row, "why_not", QDB_TEXT(why_not_eligible(status, node)));
 	add(&row, "resync", QDB_TEXT(node->progress.step));
 	add(&row, "resync_done", QDB_NULL_IF(node->progress.step[0] == '\0', QDB_KNOWN(node->progress.done)));
 	add(&row, "resync_total", QDB_NULL_IF(node->progress.total == 0, QDB_KNOWN(node->progress.total)));

@@ -18,7 +18,7 @@ typedef struct QdbViewRow
 	QdbValue	values[QDB_MAX_COLUMNS];
 } QdbViewRow;
 
-extern QdbViewRow qdb_describe_node(const QdbNodeStatus *node, TimestampTz now);
+extern QdbViewRow qdb_describe_node(const QdbStatus *status, const QdbNodeStatus *node, TimestampTz now);
 extern QdbViewRow qdb_describe_region(const QdbRegionStatus *region, TimestampTz now);
 extern QdbViewRow qdb_describe_event(const QdbState *state, uint64 number);
 extern QdbViewRow qdb_describe_entry(const QdbJournalEntry *entry);

@@ -35,31 +35,6 @@ typedef struct Waiter
 
 static Waiter waiters[QDB_MAX_REQUESTS];
 
-const char *
-qdb_drain_remaining(const QdbStatus *status, const QdbNodeStatus *node)
-{
-	QdbDrainProgress progress = qdb_peer_status(node->member->id).drain;
-
-	if (node->self)
-	{
-		LWLockAcquire(qdb_shared->state_lock, LW_SHARED);
-		progress = qdb_shared->drain;
-		LWLockRelease(qdb_shared->state_lock);
-	}
-	if (status->primary == NULL)
-		return "the cluster has no primary";
-	if (node->connected && progress.drained && progress.remaining[0] != '\0')
-		return pstrdup(progress.remaining);
-	if (node->primary)
-		return "it is the primary";
-
-	/* A former primary restarts in the middle of its drain.  Its router outlives even a stop, for this long. */
-	if (!node->connected && progress.drained && progress.remaining[0] != '\0' &&
-		node->seen_ago_us / 1000 < (int64) qdb_router_linger_ms + qdb_router_timeout_ms)
-		return "its server has become unreachable during the drain, and its router may still have clients";
-	return node->connected && !progress.drained ? "it has not confirmed the drain yet" : "";
-}
-
 /* ---- this node's drain ---- */
 
 static void

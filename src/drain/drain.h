@@ -16,7 +16,4 @@
 /* ---- coordinator.c ---- */
 extern const struct QdbCoordinatorPart qdb_drain_part;
 
-/* In any process: what has not yet moved away from a drained member, or "". */
-extern const char *qdb_drain_remaining(const QdbStatus *status, const QdbNodeStatus *node);
-
 #endif							/* QDB_DRAIN_DRAIN_H */

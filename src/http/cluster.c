@@ -43,7 +43,7 @@ put_nodes(StringInfo body, const QdbStatus *status)
 	for (int i = 0; i < status->nnodes; i++)
 	{
 		const QdbMember *member = status->nodes[i].member;
-		QdbViewRow	row = qdb_describe_node(&status->nodes[i], 0);
+		QdbViewRow	row = qdb_describe_node(status, &status->nodes[i], 0);
 
 		appendStringInfoString(body, i == 0 ? "{" : ", {");
 		for (int column = 0; column < row.n; column++)
@@ -87,7 +87,7 @@ put_problems(StringInfo body, const QdbStatus *status)
 {
 	const QdbProblemList *list = qdb_collect_problems(status);
 
-	qdb_put_text(body, "health", status->member ? qdb_health_verdict(list) : "unknown");
+	qdb_put_text(body, "health", status->member && !qdb_shared->removed ? qdb_health_verdict(list) : "unknown");
 	qdb_put_key(body, "problems");
 	appendStringInfoChar(body, '[');
 	for (int i = 0; i < list->n; i++)
@@ -136,6 +136,7 @@ qdb_get_status(const QdbHttpRequest *request, QdbHttpAnswer *answer, const QdbSt
 	qdb_put_text(body, "system_identifier", identifier);
 	qdb_put_text(body, "node", qdb_own_name(status));
 	qdb_put_text(body, "state", qdb_own_state(status));
+	qdb_put_flag(body, "removed", qdb_shared->removed);
 	qdb_put_time(body, "time", qdb_unix_us());
 	qdb_put_int(body, "epoch", status->state->epoch);
 	qdb_put_int(body, "timeline", status->timeline);

@@ -26,6 +26,7 @@ typedef struct QdbHttpRequest
 	int			method;			/* one of the above; HEAD counts as GET */
 	const char *path;
 	bool		wants_html;
+	bool		navigates;		/* has a header that browsers send when they open a page */
 	bool		probe_only;		/* from another host, without the TLS that
 								 * quantadb.http_tls demands */
 	bool		local;			/* see qdb_http_is_local() */

@@ -144,6 +144,19 @@ a_forgotten_drain_becomes_a_warning(void)
 }
 
 static void
+an_incomplete_drain_is_not_called_drained(void)
+{
+	sound_cluster();
+	state.members[2].drained_us = cluster.unix_us;
+	cluster.members[2].drain_remaining = "it has 2 routed sessions";
+	CHECK(cluster_has("healthy", "member_drained:3"));
+	CHECK(strstr(list.items[0].summary, " is draining: it has 2 routed sessions") != NULL);
+	cluster.unix_us += 3600 * SECOND;
+	CHECK(cluster_has("degraded", "drained_too_long:3"));
+	CHECK(strstr(list.items[0].summary, "drained") == NULL);
+}
+
+static void
 old_reports_do_not_mislead(void)
 {
 	static QdbProblemReport report;
@@ -331,6 +344,7 @@ static const Test tests[] = {
 	TEST(an_intended_delay_is_no_lag),
 	TEST(members_without_reports_are_judged),
 	TEST(a_forgotten_drain_becomes_a_warning),
+	TEST(an_incomplete_drain_is_not_called_drained),
 	TEST(old_reports_do_not_mislead),
 	TEST(a_fence_counts_once),
 	TEST(a_report_keeps_the_most_severe_and_unknown_kinds),

@@ -68,7 +68,12 @@ judge_writes(const QdbClusterFacts *facts, QdbProblemList *list)
 	if (!facts->majority)
 		qdb_add_problem(list, QDB_PROBLEM_NO_MAJORITY, facts->self, NULL,
 						"node %s cannot reach a majority of voters", facts->name);
-	if (primary == NULL)
+
+	/* The other side of a partition may have a primary. */
+	if (primary == NULL && !facts->majority)
+		qdb_add_problem(list, QDB_PROBLEM_NO_PRIMARY, 0, NULL,
+						"node %s cannot reach a primary that accepts writes", facts->name);
+	else if (primary == NULL)
 		qdb_add_problem(list, QDB_PROBLEM_NO_PRIMARY, 0, NULL, "no primary accepts writes");
 	else if (primary->failing)
 		qdb_add_problem(list, QDB_PROBLEM_COMMITS_STALLED, primary->member->id, NULL,
@@ -149,16 +154,23 @@ qdb_count_recent_failovers(const QdbState *state, int64_t unix_us)
 	return n;
 }
 
+/* The manual tells operators to stop a node once it "is drained", so an incomplete drain must not say that. */
 static void
-judge_drain(const QdbClusterFacts *facts, const QdbMember *member, QdbProblemList *list)
+judge_drain(const QdbClusterFacts *facts, const QdbMemberFacts *m, QdbProblemList *list)
 {
+	const QdbMember *member = m->member;
+	const char *remaining = m->drain_remaining != NULL ? m->drain_remaining : "";
+	const char *stage = remaining[0] != '\0' ? "draining" : "drained";
+	const char *colon = remaining[0] != '\0' ? ": " : "";
+
 	if (member->drained_us == 0)
 		return;
 	if (is_recent(facts, member->drained_us, DRAIN_US))
-		qdb_add_problem(list, QDB_PROBLEM_DRAINED, member->id, NULL, "node %s is drained", member->name);
+		qdb_add_problem(list, QDB_PROBLEM_DRAINED, member->id, NULL,
+						"node %s is %s%s%s", member->name, stage, colon, remaining);
 	else
 		qdb_add_problem(list, QDB_PROBLEM_DRAIN_FORGOTTEN, member->id, NULL,
-						"node %s has been drained for more than an hour", member->name);
+						"node %s has been %s for more than an hour%s%s", member->name, stage, colon, remaining);
 }
 
 /* An entry whose outcome was unknown to its proposer can be in the journal twice, with the same time. */
@@ -237,7 +249,7 @@ qdb_judge_cluster(const QdbClusterFacts *facts, QdbProblemList *list)
 	for (int i = 0; i < facts->nmembers; i++)
 	{
 		judge_member(&facts->members[i], has_primary, list);
-		judge_drain(facts, facts->members[i].member, list);
+		judge_drain(facts, &facts->members[i], list);
 	}
 	if (!facts->state->settings.auto_failover)
 		qdb_add_problem(list, QDB_PROBLEM_PAUSED, 0, NULL, "automatic failover is paused");

@@ -131,6 +131,7 @@ typedef struct QdbMemberFacts
 	const char *why_not;
 	bool		resynchronizing;
 	int64_t		lag_bytes;
+	const char *drain_remaining;	/* what a drain still waits for; NULL or empty if nothing */
 	const QdbProblemReport *report; /* NULL if there is no current one */
 } QdbMemberFacts;
 

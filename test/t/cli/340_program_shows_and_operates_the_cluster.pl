@@ -149,7 +149,7 @@ subtest 'failures' => sub {
 	runs(2, [qw(switchover n1)], 0, qr/Waiting for the new primary.*n1 is now the primary/s, 'a switchover outlives its connection');
 	$sees->(qr/"primary":"n1"/);
 	$c->kill_all(1);
-	status_becomes(2, 2, qr/is unavailable.*^no primary accepts writes\nnode n1 is unreachable/ms, 'no primary');
+	status_becomes(2, 2, qr/is unavailable.*^node n2 cannot reach a primary .*^node n1 is unreachable/ms, 'no primary');
 	$c->stop(2, 'immediate');
 	$sees->(qr/"health":"unknown"/);
 	$watch->kill_kill;

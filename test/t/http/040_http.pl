@@ -52,6 +52,10 @@ for my $i ($c->all)
 my ($code, $body) = $c->http($p, '/', '-H', 'Accept: text/html');
 like($body, qr/<html/i, 'the dashboard');
 is($code, 200, 'with the status of /primary');
+my ($standby) = $c->all_but($p);
+is(($c->http($standby, '/', '-H', 'Accept: text/html'))[0], 503, 'so that no load balancer is misled');
+is(($c->http($standby, '/', '-H', 'Accept: text/html', '-H', 'Upgrade-Insecure-Requests: 1'))[0], 200,
+	'but a browser gets 200');
 
 # ---- every argument, bad ones too ----
 for my $good ('lag=0', 'lag=16MB', 'lag=1GB', 'lag=8GB', 'lag=10s', 'lag=1min', 'min_lsn=0/1', 'lag=16MB&min_lsn=0/1')

@@ -62,6 +62,8 @@ subtest 'read sessions' => sub {
 	$c->sql(1, q{SELECT quantadb_drain(' N2 ', 0)});
 	$c->sql_becomes(1, 'SELECT node, remaining FROM quantadb_drains', 'n2|it has 1 routed session', 'a block stays');
 	like(program(1, qw(drain n2 --timeout=0.1)), qr/^1 .*incomplete: it has \d routed session/s, 'the program says so');
+	like(program(1, 'status'), qr/^n2 .*the node is draining.*^node n2 is draining: it has \d routed session/ms,
+		'and so does the status');
 	is(node_of($busy) . $busy->ask('COMMIT'), '2C:COMMIT Z:I', 'it ends undisturbed');
 	is(drain(2), 't', 'then the drain is complete');
 	is($c->sql(2, 'SELECT count(*) FROM quantadb_routed_sessions'), 0, 'no session is left');
