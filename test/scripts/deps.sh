@@ -44,6 +44,8 @@ add_test_tools() {
 		patroni python3-etcd etcd-server libjansson-dev libyaml-dev gpg gpg-agent apt-utils keepalived)
 	# Unlike openssh-server, dropbear-bin sets up no service and no user.
 	packages+=(ansible-core python3-apt openssh-client openssh-sftp-server dropbear-bin sudo ssl-cert)
+	# Its certutil makes Chromium trust a CA.
+	packages+=(libnss3-tools)
 	# These have the version in their name, or come with the server from 17 on.
 	clang=$(apt-cache depends clang | sed -nE 's/^ *Depends: clang-([0-9]+)$/\1/p')
 	packages+=("clang-$clang" "libclang-rt-$clang-dev")

@@ -2,10 +2,8 @@
 # when asked twice, says when it is old, and links each problem to the runbook.
 use strict;
 use warnings;
-use File::Temp qw(tempdir);
-use HTTP::Tiny;
 use JSON::PP;
-use MIME::Base64;
+use QuantaBrowser qw(require_browser start_browser wd js text screenshot);
 use QuantaCluster;
 use QuantaProgram qw(quantadb);
 use QuantaProtocol qw(startup);
@@ -13,80 +11,9 @@ use QuantaSession;
 use QuantaSleep;
 use QuantaTiming qw(timing_ok);
 use Test::More;
-use Time::HiRes qw(time sleep);
+use Time::HiRes qw(time);
 
-my $chromedriver = (grep { -x } '/usr/bin/chromedriver', '/usr/lib/chromium/chromedriver')[0];
-plan skip_all => 'chromium-driver is not installed' unless $chromedriver && -x '/usr/bin/chromium';
-
-my $profile = tempdir(CLEANUP => 1);
-my ($port) = QuantaCluster::free_ports(1);
-my ($driver, $session);
-my $http = HTTP::Tiny->new(timeout => 60);
-delete @ENV{ grep { /_proxy$/i } keys %ENV };
-
-# One WebDriver command; dies with what the browser says.
-sub wd
-{
-	my ($method, $path, $body) = @_;
-	my $answer = $http->request($method, "http://127.0.0.1:$port" . ($session ? "/session/$session" : '') . $path,
-		{ headers => { 'Content-Type' => 'application/json' }, $method eq 'POST' ? (content => encode_json($body || {})) : () });
-	my $json = eval { decode_json($answer->{content}) } || {};
-	die "WebDriver $method $path: $answer->{status} $answer->{content}" unless $answer->{success};
-	return $json->{value};
-}
-
-sub js { my ($script, @args) = @_; return wd('POST', '/execute/sync', { script => $script, args => \@args }) }
-sub text { return js("const e = document.getElementById('$_[0]'); return e && !e.hidden ? e.innerText : ''") }
-
-sub screenshot
-{
-	my ($name, $width) = @_;
-	return unless $ENV{QUANTADB_SCREENSHOTS};
-	wd('POST', '/window/rect', { width => $width, height => 1200 });
-	open(my $f, '>', "$ENV{QUANTADB_SCREENSHOTS}/$name-$width.png") or return;
-	print $f decode_base64(wd('GET', '/screenshot'));
-	close $f;
-}
-
-sub start_browser
-{
-	$driver = fork();
-	die "fork: $!" unless defined $driver;
-	if ($driver == 0)
-	{
-		setpgrp(0, 0);
-		$ENV{HOME} = $profile;
-		open(STDIN, '<', '/dev/null');
-		open(STDOUT, '>>', "$profile/driver.log");
-		open(STDERR, '>&', \*STDOUT);
-		exec($chromedriver, "--port=$port") or POSIX::_exit(127);
-	}
-	my $until = time + 60;
-	while (1)
-	{
-		my $answer = $http->get("http://127.0.0.1:$port/status");
-		last if $answer->{success};
-		die 'chromedriver does not start' if time > $until;
-		sleep 0.1;
-	}
-	my $new = wd('POST', '/session', { capabilities => { alwaysMatch => { 'goog:loggingPrefs' => { browser => 'ALL' },
-		'goog:chromeOptions' => { args => [ '--headless', '--no-sandbox', '--disable-gpu', '--disable-quic',
-			'--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
-			'--disable-dev-shm-usage', '--window-size=1200,1200', "--user-data-dir=$profile/data" ] } } } });
-	$session = $new->{sessionId};
-}
-
-END
-{
-	my $code = $?;
-	if ($driver)
-	{
-		eval { wd('DELETE', '') } if $session;
-		kill 'KILL', -$driver;
-		waitpid($driver, 0);
-	}
-	$? = $code;
-}
+require_browser();
 
 # Wait until the page lists the problem, follow its link, and check the runbook section that opens.
 sub links_to
@@ -103,6 +30,14 @@ JS
 	js('el("runbook_close").click()');
 	$cluster->wait_for(sub { js('return location.hash') eq '' }, 30, 'the runbook closes');
 	return;
+}
+
+# A button does nothing while the page is busy or out of date.
+sub await_question
+{
+	my ($cluster, $selector) = @_;
+	my $click = 'document.querySelector(arguments[0]).click(); return el("ask").open';
+	return $cluster->wait_for(sub { js($click, $selector) }, 30, "$selector asks first");
 }
 
 my $c = QuantaCluster->new_cluster(n => 3, conf_of => sub { "quantadb.link_address = '127.1.0.$_[0]'\n" },
@@ -236,22 +171,22 @@ js('document.getElementById("control").open = true; document.getElementById("tok
 $c->wait_for(sub { js('return document.querySelectorAll("#nodes button").length') == 4 }, 30, 'buttons appear');
 js('document.getElementById("pause").focus()');
 screenshot('token', 1200);
-js('document.getElementById("pause").click()');
-ok(js('return document.getElementById("ask").open'), 'pause asks first');
+ok(await_question($c, '#pause'), 'pause asks first');
 screenshot('ask', 400);
 is(js('return document.activeElement.id'), 'ask_no', 'and the keyboard is on Cancel');
 js('document.getElementById("ask_no").click()');
 is($c->sql($r, 'SELECT paused FROM quantadb_status()'), 'f', 'cancel does nothing');
-js('document.getElementById("pause").click(); document.getElementById("ask_yes").click()');
+await_question($c, '#pause');
+js('el("ask_yes").click()');
 $c->wait_for(sub { $c->sql($r, 'SELECT paused FROM quantadb_status()') eq 't' }, 30, 'pause pauses');
 $c->wait_for(sub { text('auto') eq 'paused' }, 30, 'and is shown');
 links_to($c, 'failover is paused', 'QuantadbPaused');
-js('document.getElementById("pause").click(); document.getElementById("ask_yes").click()');
+await_question($c, '#pause');
+js('el("ask_yes").click()');
 $c->wait_for(sub { $c->sql($r, 'SELECT paused FROM quantadb_status()') eq 'f' }, 30, 'resume resumes');
 my $other = $new eq "n$r" ? "n$s" : "n$r";
-$c->wait_for(sub { js('const b = [...document.querySelectorAll("#nodes button")].find(b => b.dataset.key === "promote " + arguments[0]); return b && !b.disabled', $other) }, 30,
-	"$other can be chosen");
-js('[...document.querySelectorAll("#nodes button")].find(b => b.dataset.key === "promote " + arguments[0]).click(); document.getElementById("ask_yes").click()', $other);
+await_question($c, qq{[data-key="promote $other"]});
+js('el("ask_yes").click()');
 $c->wait_for(sub { text('detail') eq "$other is the primary." }, 30, 'a switchover by button');
 pass('a switchover by button');
 
