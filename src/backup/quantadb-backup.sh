@@ -27,6 +27,7 @@ readonly doubtful_file=quantadb.doubtful_copy	# see src/failover/database_copy.c
 readonly request_file=restored_for	# in a restored cluster: the source and the time that were asked for
 readonly checked_file=quantadb/archive_checked	# the place and timeline for which a base backup was last looked for
 readonly needed_file=quantadb/backup_needed	# a place that lacks one; the coordinator takes the file as a request
+readonly dissolved_file=dissolved	# in a repository: the last member has left the cluster
 readonly id_pattern='[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}'
 readonly name_pattern='[A-Za-z0-9_][A-Za-z0-9_.-]*'
 readonly time_pattern='[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{1,2}(:[0-9]{2}(:[0-9]{2}([.,][0-9]+)?)?)?'
@@ -45,6 +46,8 @@ take_value() {
 		if [[ $text =~ $plain ]]; then
 			text=${text:${#BASH_REMATCH[0]}}
 			[[ ${BASH_REMATCH[0]} != *:~* && $value${BASH_REMATCH[0]:0:1} != '~' ]] || return 1
+			# Braces are expanded in the arguments of export.
+			[[ -z $exported || ${BASH_REMATCH[0]} != *'{'* ]] || return 1
 			value+=${BASH_REMATCH[0]}
 		elif [[ $text =~ $single ]]; then
 			text=${text:${#BASH_REMATCH[0]}} value+=${BASH_REMATCH[1]}
@@ -78,7 +81,7 @@ refuse_line() {	# file, its contents, complaint
 # Earlier releases ran the file with bash.  What bash would have read differently is refused instead of getting a new
 # meaning, because a changed passphrase does not open the backups.
 parse_environment_file() {	# file
-	local LC_ALL=C all text name value pasted='' crlf=false
+	local LC_ALL=C all text name exported value pasted='' crlf=false
 	local assignment=$'^[ \t]*(export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=' end=$'^([ \t]+#[^\n]*|[ \t]*\r?)\n'
 	local idle=$'^[ \t]*(#[^\n]*|(export([ \t]+[A-Za-z0-9_]+)+)?[ \t]*\r?)\n'
 	[[ -r $1 && ! -d $1 ]] || die "could not read \"$1\""
@@ -89,20 +92,21 @@ parse_environment_file() {	# file
 		name=
 		if [[ $text =~ $idle ]]; then text=${text:${#BASH_REMATCH[0]}}; continue; fi
 		[[ $text =~ $assignment ]] || refuse_line "$1" "$all" 'expected NAME=VALUE, without spaces around "="'
-		text=${text:${#BASH_REMATCH[0]}} name=${BASH_REMATCH[2]}
+		text=${text:${#BASH_REMATCH[0]}} name=${BASH_REMATCH[2]} exported=${BASH_REMATCH[1]}
 		if ! take_value || ! [[ $text =~ $end ]]; then
 			refuse_line "$1" "$all" "the value of $name needs single quotes, or lacks a closing quote"
 		fi
 		if [ "${BASH_REMATCH[1]}" = $'\r' ]; then
-			if [[ $name == *_CIPHER_PASS ]]; then pasted=$name$text; else crlf=true; fi
+			[[ $name != *_CIPHER_PASS ]] || pasted=$name$text
+			[[ $name != *_CIPHER_TYPE ]] || crlf=true
 		fi
 		text=${text:${#BASH_REMATCH[0]}}
 		declare -gx "$name=$value"
 	done
-	# bash took the CR for a part of the value.  No backup could succeed then, unless only a passphrase had one.
+	# bash took the CR for a part of the value.  No backup could be encrypted if the type of the cipher had one too.
 	if [ -n "$pasted" ] && ! $crlf; then
 		name=${pasted%%$'\r'*} text=$'\r'${pasted#*$'\r'}
-		refuse_line "$1" "$all" "only $name ends with a carriage return; remove that, or move it inside of quotes"
+		refuse_line "$1" "$all" "$name ends with a carriage return; remove that, or move it inside of quotes"
 	fi
 }
 
@@ -278,14 +282,27 @@ print_cluster_id() { [ ! -e "$1/quantadb/identity" ] || sed -n 's/^cluster=//p' 
 
 # A server that has left continues its cluster's archive, unless that would compete with the cluster: a copy of
 # the server does not, and neither does a removed member, which follows no primary (see src/api/leave.c).
-print_former_cluster_id() {	# data directory
-	local number aside
+# Sets aside to the directory of its former identity.
+find_former_identity() {	# data directory
+	local number
 	number=$(find "$1/" -maxdepth 1 -name 'quantadb.stranger.*' -printf '%f\n' | cut -d. -f3 | sort -n | tail -n 1)
 	aside=$1/quantadb.stranger.$number
-	[[ -e $aside/left && ( ! -e $aside/removed || -e $aside/follows ) ]] || return 0
-	grep -qxF "inode=$(stat -c %i "$1/")" "$aside/identity" || return 0
-	grep -qxF "file=$(stat -c %i "$aside/identity")" "$aside/identity" || return 0
-	sed -n 's/^cluster=//p' "$aside/identity"
+	[[ -e $aside/left && ( ! -e $aside/removed || -e $aside/follows ) ]] &&
+		grep -qxF "inode=$(stat -c %i "$1/")" "$aside/identity" &&
+		grep -qxF "file=$(stat -c %i "$aside/identity")" "$aside/identity"
+}
+
+# A standby leaves before its cluster ends.  If it were promoted meanwhile, a restore would follow its timeline.
+require_end_of_cluster() {
+	local names
+	[ -n "$aside" ] || return 0
+	names=$(exec_pgbackrest "${quietly[@]}" repo-ls)
+	! grep -qxF $dissolved_file <<<"$names" || return 0
+	if [ -e "$aside/removed" ]; then
+		say "the cluster that this server has left may still use \"$repository\""
+		die "its last member must leave and archive a file first; or give this server another archive_command"
+	fi
+	(exec_pgbackrest "${quietly[@]}" --raw repo-put $dissolved_file) </dev/null
 }
 
 # postmaster.pid can name the directory of the socket relative to the data directory.
@@ -295,7 +312,8 @@ print_socket_path() { if [[ ${2:-/} == [/@]* ]]; then echo "$2"; else realpath "
 use_member() {	# data directory
 	local id lock=()
 	id=$(print_cluster_id "$1")
-	[ -n "$id" ] || id=$(print_former_cluster_id "$1")
+	aside=
+	if [ -z "$id" ] && find_former_identity "$1"; then id=$(sed -n 's/^cluster=//p' "$aside/identity"); fi
 	if ! [[ $id =~ ^$id_pattern$ ]]; then
 		say "the server in \"$1\" is not a cluster member, so it has no archive yet"
 		die "if it is to remain an ordinary server, give it another archive_command, or set archive_mode = off"
@@ -406,8 +424,17 @@ check_base() {	# path of the file that is about to be archived
 	[[ $name == *.history ]] || echo "$checked" >"$checked_file$suffix"
 }
 
+# A store that comes back may have a gap.
+forget_absent_stores() {
+	local file
+	for file in "$checked_file".*; do
+		[[ ! -e $file || -v prefixes[${file##*.}] ]] || rm "$file"
+	done
+}
+
 archive() {	# path of the file
 	local output status=0
+	require_end_of_cluster
 	# A full disk must not stop the archiving that frees it.
 	check_base "$1" || true
 	output=$(backrest "${quietly[@]}" archive-push "$1" 2>&1) || status=$?
@@ -473,6 +500,7 @@ run_backup() {	# arguments of pgBackRest
 
 back_up_to_repository() {
 	local info last_full libraries history type=incr path exclude=() request=()
+	require_end_of_cluster
 	info=$(print_info)
 	last_full=$(jq '[.[].backup[] | select(.type == "full") | .timestamp.start] | max // 0' <<<"$info")
 	if jq -e --arg major "$(<PG_VERSION)" '[.[].db[]?] | max_by(.id) | . != null and .version != $major' <<<"$info" >/dev/null; then
@@ -499,6 +527,7 @@ back_up_to_repository() {
 
 backup() {	# host and port of a standby, which can be empty
 	local standby_host=${1:-} standby_port=${2:-}
+	[[ -z $aside || -n $standby_host ]] || from_standby=n
 	[[ $from_standby == n || $# != 0 ]] ||
 		say "QUANTADB_BACKUP_STANDBY needs a standby's host and port as arguments; see \"quantadb-backup settings\""
 	remove_abandoned_copy
@@ -665,17 +694,21 @@ list_backups() {
 
 # ---- restore ----
 
-# A store that has lost everything must not pass for proof that there are no backups.
+# Any store can have missed WAL or a whole cluster, or have lost everything.  This takes the first that lacks least.
 choose_store() {
 	local number
 	[ ${#chosen_stores[@]} -gt 1 ] || return 0
+	: >"$work/stores"
 	for number in "${chosen_stores[@]}"; do
 		use_store "$number"
-		say "looking in store $number; QUANTADB_BACKUP_REPO chooses another"
+		say "looking in store $number; QUANTADB_BACKUP_REPO chooses one"
 		describe_clusters
-		[ "$(jq -s 'any(.files > 0 or .backups != [])' "$work/clusters")" = false ] || return 0
+		jq -c --argjson store "$number" 'select(.files > 0 or .backups != []) + {$store}' \
+			"$work/clusters" >>"$work/stores"
 	done
-	use_store "${chosen_stores[0]}"
+	use_store "$(jq -s --argjson first "${chosen_stores[0]}" '
+		max_by([.backups[].stop, .written] | max).path as $newest | map(select(.path == $newest)) |
+		max_by([(.majors | max), .last_wal, .backups != [], -.store]).store // $first' "$work/stores")"
 }
 
 # Recovery follows the newest timeline.  If the chosen backup does not lead there, an earlier one in its archive must.
@@ -1218,6 +1251,7 @@ pgbackrest-archive)
 		skip_wal_of_host "$2"
 	else
 		use_member "$PWD"
+		forget_absent_stores
 		in_each_repository exclusively archive "$2"
 	fi
 	;;

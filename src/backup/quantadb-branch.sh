@@ -187,7 +187,8 @@ write_branch_configuration() {	# settings that the data needs
 	printf '%s\n' 'local all all peer' 'host all all localhost scram-sha-256' >"$directory/pg_hba.conf"
 	touch "$directory"/{pg_ident.conf,postgresql.auto.conf}
 	if [[ -n ${QUANTADB_BACKUP_PATH:-} && -n ${QUANTADB_CLUSTER_NAME:-} ]]; then
-		echo "${QUANTADB_BACKUP_PATH%/}/$QUANTADB_CLUSTER_NAME" >"$directory/$original_file"
+		find_stores
+		print_places "$QUANTADB_CLUSTER_NAME" >"$directory/$original_file"
 	fi
 	cat >"$directory/postgresql.new" <<-END
 		# This server is a branch.  The original's settings would lead to its archive and its members.

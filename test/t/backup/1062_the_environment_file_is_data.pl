@@ -44,7 +44,10 @@ for my $value ('secret\q', 'secret$#', "secret\$(touch $dir/ran)", "\"secret`tou
 	like(read_file("$rest$pass=$value\n"), qr/\A(?!.*secret).*line 4: .*$pass.*bash -c/s,
 		'refused, and not shown: ' . $value =~ s/\Q$dir\E|\r//gr);
 }
-like(read_file("${rest}touch $dir/ran\n"), qr/line 4: expected NAME=VALUE/, 'so is a command');
+like(read_file("${rest}export $pass=a{b,c}\n"), qr/line 4: .*needs single quotes/, 'and braces after export');
+like(read_file("$rest$pass=a\r\nQUANTADB_VERIFY_INTERVAL=7d\r\n"), qr/line 4: .*carriage return/,
+	'and a CR that was a part of the passphrase');
+like(read_file("${rest}touch $dir/ran\n"), qr/line 4: expected NAME=VALUE/, 'and a command');
 like(read_file("\xFF\xFE" . $rest =~ s/(.)/$1\0/gsr), qr/save it as UTF-8/, 'and UTF-16');
 ok(!-e "$dir/ran", 'nothing was run');
 
