@@ -25,6 +25,10 @@ sub clones { my ($i) = @_; return $c->sql(1, "SELECT count(*) > 0 FROM quantadb_
 
 $c->create_first(1, initdb => ['--wal-segsize=1']);
 $c->await_cluster(1);
+
+# The entrypoint writes this rule, and a server that trusts more clients than the primary cannot join.
+QuantaCluster::append_file($c->node(1)->{data} . '/pg_hba.conf', "host all all all trust\n");
+$c->sql(1, 'SELECT pg_reload_conf()');
 $c->sql(1, $_) for 'CREATE EXTENSION amcheck', 'CREATE TABLE t (n int PRIMARY KEY)', 'INSERT INTO t SELECT generate_series(1, 1000)',
   q{ALTER SYSTEM SET quantadb.priority = 77};
 
