@@ -120,9 +120,12 @@ SKIP:
 
 	# The server counts only the pages that it adds itself.
 	cmp_ok(pages_added() - $before, '<', 300, 'most of the 1,000 pages are added in bulk');
+	$c->sql($best, 'SELECT pg_wal_replay_resume()');
 }
 
-# Both standbys are behind when one is killed, and when the primary is.
+# Both standbys are behind when one is killed, and when the primary is.  They need a worker at the same time only if
+# they replay the same records.
+$c->wait_replayed($_, $p) for $behind, $best;
 $c->sql($_, 'SELECT pg_wal_replay_pause()') for $behind, $best;
 $c->sql($p, "$update; INSERT INTO loaded SELECT generate_series(1, 300), ''") for 1 .. 3;
 my $rows = $c->fingerprint($p);
