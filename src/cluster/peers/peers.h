@@ -14,9 +14,6 @@
 /* ---- heartbeat.c ---- */
 extern void qdb_heartbeat_turn(void);
 extern void qdb_send_heartbeat_now(uint64 member);
-
-/* Sends all members a heartbeat from within a step whose syncs could together outlast failover_timeout. */
-extern void qdb_show_life(void);
 extern int64 qdb_heartbeat_interval_us(void);
 extern int64 qdb_next_heartbeat_us(void);
 extern void qdb_receive_heartbeat(QdbPeer *peer, const QdbFrame *frame);
@@ -25,6 +22,9 @@ extern void qdb_wanted_limits(int32 *wanted);
 extern bool qdb_member_has_caught_up(uint64 member);
 extern XLogRecPtr qdb_peer_wal_end(const QdbPeer *peer);
 extern bool qdb_member_is_working(const QdbMember *member);
+
+/* Sends all members a heartbeat from within a step whose syncs could together outlast failover_timeout. */
+extern void qdb_show_life(void);
 
 /* ---- level.c ---- */
 typedef enum QdbLevelAnswer

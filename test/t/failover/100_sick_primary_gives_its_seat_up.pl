@@ -49,12 +49,13 @@ sub reason_is
 # ---- a disk that is only slow ----
 
 # Sixteen syncs in one turn of the coordinator would outlast the lease.
+my $logged = length $c->log_of($p);
 my $slow = $c->node($p)->{data} . '/slow_disk';
 QuantaCluster::append_file($slow, '');
 $c->sql($p, q{SELECT quantadb_alter_system('work_mem', '5MB')});
 unlink $slow or die "$slow: $!";
 is($c->sql($p, 'SELECT epoch FROM quantadb_status()'), 1, 'a change of the configuration causes no failover');
-unlike($c->log_of($p), qr/primary is fenced/, 'and no fence');
+unlike(substr($c->log_of($p), $logged), qr/primary is fenced/, 'and no fence');
 
 # ---- a disk that finishes no write ----
 
