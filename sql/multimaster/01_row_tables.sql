@@ -89,8 +89,7 @@ COMMENT ON TABLE quantadb_mm.conflicts IS 'writes that lost against a concurrent
 SELECT pg_extension_config_dump('quantadb_mm.conflicts', '');
 
 CREATE TABLE quantadb_mm.pending (
-	what text NOT NULL,				-- new, baseline, sequence, dropped sequence, departure, change, removed,
-									-- or one of the words of 49_stops.sql
+	what text NOT NULL,				-- new, departure, change or removed
 	relation oid NOT NULL,
 	number bigint,
 	origin text,

@@ -21,13 +21,19 @@ CREATE TABLE quantadb_mm.schemas (
 	only_home bool NOT NULL,		-- new tables become home tables
 	position bigint NOT NULL,		-- the number of the last entry of its log that has been applied here
 	last uuid,						-- and its ID
-	skipped bigint[] NOT NULL DEFAULT '{}');
+	skipped bigint[] NOT NULL DEFAULT '{}',
+	migration jsonb,				-- the open one; see 49_migrations.sql
+	strays uuid[] NOT NULL DEFAULT '{}');	-- see 49_missed_migrations.sql
 COMMENT ON TABLE quantadb_mm.schemas IS 'shared schemas';
 SELECT pg_extension_config_dump('quantadb_mm.schemas', '');
 
 CREATE TABLE quantadb_mm.log (schema text, number bigint, entry jsonb NOT NULL, PRIMARY KEY (schema, number));
 COMMENT ON TABLE quantadb_mm.log IS 'the replicated DDL commands and changes of kind, for peers that have missed some';
 SELECT pg_extension_config_dump('quantadb_mm.log', '');
+
+CREATE TABLE quantadb_mm.emptied (relation regclass PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.emptied IS 'shared tables that refuse queries until their rows have been copied again';
+SELECT pg_extension_config_dump('quantadb_mm.emptied', '');
 
 CREATE TABLE quantadb_mm.fences (
 	token uuid NOT NULL,			-- identifies the peer's transaction

@@ -12,11 +12,17 @@ CREATE TABLE quantadb_mm.ranged_tables (table_id int PRIMARY KEY);
 COMMENT ON TABLE quantadb_mm.ranged_tables IS 'shared tables whose sequences get a range even outside the key';
 SELECT pg_extension_config_dump('quantadb_mm.ranged_tables', '');
 
-CREATE TABLE quantadb_mm.home_positions (
-	sequence oid PRIMARY KEY,
-	reached numeric NOT NULL,
-	gain numeric NOT NULL);			-- between the last two positions that were seen
-COMMENT ON TABLE quantadb_mm.home_positions IS 'the last known positions of sequences without a range in their home';
+CREATE TABLE quantadb_mm.local_sequences (relation regclass PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.local_sequences IS 'sequences that the user has excluded from a shared schema';
+SELECT pg_extension_config_dump('quantadb_mm.local_sequences', '');
+
+CREATE TABLE quantadb_mm.ranges (
+	sequence text,
+	number int,						-- of the region
+	place text,						-- its quantadb_mm.place()
+	high numeric NOT NULL,
+	PRIMARY KEY (sequence, number, place));
+COMMENT ON TABLE quantadb_mm.ranges IS 'the last range that each region has announced for a sequence';
 
 -- The claims of a removed peer stay until they are freed, so that its replacement gets its number.
 -- This table is not dumped.

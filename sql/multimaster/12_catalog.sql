@@ -54,7 +54,7 @@ COMMENT ON VIEW quantadb_mm.links IS 'the foreign keys, between the tables that 
 
 -- A function of ours in this view would need a privilege of whoever reads quantadb_peers.
 CREATE VIEW quantadb_mm.active_schemas AS
-	SELECT s.*, h.name AS key, h.region AS home
+	SELECT s.name, ddl, only_home, position, last, skipped, h.name AS key, h.region AS home, migration, strays
 	FROM quantadb_mm.schemas s JOIN quantadb_mm.homes h ON h.name = 'schema ' || quote_ident(s.name);
 COMMENT ON VIEW quantadb_mm.active_schemas IS 'the shared schemas, without those of a dump that is being restored';
 

@@ -6,7 +6,7 @@
 --	d		the sender's description		facts, writer, and whether it asks for ours
 --	p		deletes have been purged		the greatest clock of each writer
 --	u		the table is no longer shared
---	o		an offer to exchange copies		writers, purges, and whether it answers an offer
+--	o		an offer to exchange copies		writers, purges, whether it answers an offer, and "emptied"
 --	n		a request for the next batch	token, position, and the digest of the sender's own batch
 --	m		more batches follow				token, position
 --	e		the end of a copy				token
@@ -18,10 +18,11 @@
 --
 --	h		a row of a home table			its values; "version" is a stamp of core/multimaster/home_term.h
 --	x		its removal						its key, or all values if it has none; a delete has no target
---	t		a new term						event, home, term; for a move, the previous term and sequence_positions()
+--	t		a new term						event, home, term; for a move, the previous term
 --	z		the end of fences				token
 --	l		an entry of a schema's log		see quantadb_mm.append()
 --	a		an entry has been applied		number
+--	s		a new range of a sequence		a row of quantadb_mm.ranges
 --
 -- A null or empty target addresses all peers.  Only version 0.3.0 has sent r, or an offer without data.  A slot can
 -- still have these after both regions are updated, and an offer answers both.

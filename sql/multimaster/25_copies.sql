@@ -11,6 +11,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.send_description(t, false);
 	SELECT quantadb_mm.send_message(target, 'o', t.name,
 		jsonb_build_object('answers', answers, 'writers', quantadb_mm.writers_of(t.id),
+		'emptied', t.relation IN (SELECT relation FROM quantadb_mm.emptied),
 		'purged', (SELECT coalesce(jsonb_object_agg(writer, clock), '{}') FROM quantadb_mm.purged
 			WHERE table_id = t.id)));
 $$;
@@ -23,6 +24,7 @@ BEGIN
 	PERFORM CASE kind WHEN 'home' THEN quantadb_mm.send_description(t, true)
 		ELSE quantadb_mm.send_offer(t, target, false) END
 	FROM quantadb_mm.tables t;
+	PERFORM quantadb_mm.announce_range(relation) FROM quantadb_mm.sequences;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.offer(text) IS 'offer a peer to exchange copies of all shared tables';
@@ -162,6 +164,7 @@ BEGIN
 		quantadb_mm.region_name()) || coalesce(exchange.offer -> 'writers', '{}'));
 	UPDATE quantadb_mm.pairs p SET position = NULL, found = 0, differing = 0, resting_since = now()
 	WHERE table_id = t.id AND p.peer = $2;
+	DELETE FROM quantadb_mm.emptied WHERE relation = t.relation AND exchange.offer -> 'emptied' = 'false';
 	PERFORM quantadb_mm.end_exchange(t, peer);
 
 	-- Our forgotten writes may have reached only some peers, and come back after the others had our copy.

@@ -37,8 +37,7 @@ COMMENT ON FUNCTION quantadb_mm.send_home IS 'send a message that stays in order
 CREATE FUNCTION quantadb_mm.send_term(name text, event text, previous text DEFAULT NULL) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	SELECT quantadb_mm.send_home('t', name, jsonb_build_object('event', event, 'home', region, 'term', term,
-		'previous', previous,
-		'sequences', CASE event WHEN 'moved' THEN quantadb_mm.sequence_positions(ARRAY[name]) END))
+		'previous', previous))
 	FROM quantadb_mm.homes h WHERE h.name = $1
 $$;
 COMMENT ON FUNCTION quantadb_mm.send_term IS 'tell the peers that a term has been "moved" to, "taken", or "announced"';
@@ -116,7 +115,6 @@ BEGIN
 		IF NOT FOUND THEN
 			PERFORM quantadb_mm.receive_term(name, data);
 		ELSIF takes THEN
-			PERFORM quantadb_mm.take_sequences(name, nullif(data -> 'sequences', 'null'));
 			PERFORM quantadb_mm.pass_copied_values(t) FROM quantadb_mm.tables t WHERE t.name = $1;
 			PERFORM quantadb_mm.send_term(name, 'taken');
 		END IF;
@@ -150,6 +148,8 @@ BEGIN
 		PERFORM quantadb_mm.receive_term(name, data);
 	ELSIF kind = 'z' THEN
 		PERFORM quantadb_mm.receive_unfence((data ->> 'token')::uuid);
+	ELSIF kind = 's' THEN
+		PERFORM quantadb_mm.store_range(data);
 	ELSIF kind IN ('l', 'a') THEN
 		PERFORM quantadb_mm.receive_log(s.name, kind, data) FROM quantadb_mm.active_schemas s WHERE s.key = $3;
 	ELSIF t.id IS NULL THEN
@@ -220,7 +220,10 @@ DECLARE
 BEGIN
 	-- A peer that is unreachable ends the call before writers have to wait.
 	PERFORM quantadb_mm.ask(peer, 'SELECT 1', 15000) FROM unnest(fenced) peer;
+	PERFORM quantadb_mm.check_not_migrating(names);
+	PERFORM quantadb_mm.check_ranges(names, false);
 	LOCK quantadb_mm.homes IN EXCLUSIVE MODE;
+	PERFORM quantadb_mm.check_not_migrating(names);
 	IF quantadb_mm.home_family(names) <> ARRAY(SELECT unnest(names) ORDER BY 1) THEN
 		RAISE invalid_table_definition USING MESSAGE = 'foreign keys connect other tables here than in the new home',
 			DETAIL = format('Here they are %s.', array_to_string(quantadb_mm.home_family(names), ', ')),
@@ -381,6 +384,8 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.check_coordinator('move a home', timeout);
 	names := quantadb_mm.home_family(names);
+	PERFORM quantadb_mm.check_not_migrating(names) WHERE NOT (force AND EXISTS (
+		SELECT FROM quantadb_mm.active_schemas WHERE key = ANY (names)));
 	peers := CASE WHEN force THEN quantadb_mm.reachable_peers() END;
 	FOR o IN
 		SELECT region, array_agg(name) AS names, min(name) FILTER (WHERE copy_due) AS incomplete,
@@ -396,6 +401,8 @@ BEGIN
 					quantadb_mm.current_name(o.incomplete), o.region),
 				HINT = 'Call quantadb_wait_for_peers() first. If that region is lost, use force => true.';
 		END IF;
+		PERFORM quantadb_mm.check_not_migrating(o.names);
+		PERFORM quantadb_mm.check_ranges(o.names, false);
 		BEGIN
 			PERFORM quantadb_mm.check_same_schema(o.region, o.names, force, deadline);
 			PERFORM quantadb_mm.take_over(o.names, o.region, deadline);
@@ -413,7 +420,7 @@ BEGIN
 			HINT = 'Decide which region is to be the home, and repeat the call there.';
 	ELSIF o.names IS NOT NULL AND force THEN
 		PERFORM quantadb_mm.force_home(name, peers) FROM unnest(o.names) name;
-		PERFORM quantadb_mm.force_sequences(o.names);
+		PERFORM quantadb_mm.check_ranges(o.names, true);
 		RAISE WARNING 'forced the home of % to this region',
 			(SELECT string_agg(quantadb_mm.current_name(name), ', ') FROM unnest(o.names) name) USING
 			DETAIL = format('Writes of region "%s" that have not arrived here are lost, and that region can go on writing until it hears of this. '

@@ -5,7 +5,7 @@
 -- home commits the delete of a referenced row, all peers refuse to write rows that reference it, and all
 -- earlier writes have arrived everywhere.  test/model/foreign_keys.pml is a model of this.
 --
--- A fence without rows stops all writes to a table, for a change of its kind or for DDL; see 49_stops.sql.
+-- A fence without a condition stops all writes to a table until a migration has begun; see 49_migrations.sql.
 
 CREATE FUNCTION quantadb_mm.shared_children(relation oid) RETURNS oid[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
@@ -73,7 +73,7 @@ BEGIN
 		IF f.rows IS NULL THEN
 			RAISE serialization_failure USING
 				MESSAGE = format('cannot write to shared table "%s" while region "%s" changes it', t.relation, f.peer),
-				DETAIL = 'That region is altering the table, or deleting many rows that it references.',
+				DETAIL = 'That region is beginning a migration, or deleting many rows that it references.',
 				HINT = 'Retry the transaction.';
 		ELSIF data IS NOT NULL AND quantadb_mm.query_as_owner(t.name, format(
 				'SELECT EXISTS (SELECT FROM jsonb_array_elements(%L) parent, CAST(%L AS jsonb) child WHERE %s)', f.rows,
@@ -139,15 +139,16 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.remove_fences IS 'end the fences of a transaction';
 
 -- While a copy is due, the delete before this message has been dropped.  The fence then ends with the copy.
--- In the same way, the commands for which a table was stopped can be among those that have yet to be fetched.
+-- In the same way, the first entry of a migration can be among those that have yet to be fetched.
 CREATE FUNCTION quantadb_mm.receive_unfence(token uuid) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	UPDATE quantadb_mm.fences f SET released = true WHERE f.token = $1;
-	SELECT quantadb_mm.remove_fences(f.token) FROM quantadb_mm.fences f
-	WHERE released AND NOT EXISTS (SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name)
-		WHERE copy_due AND region = f.peer)
-		AND NOT EXISTS (SELECT FROM quantadb_mm.due_copies d, quantadb_mm.tables t
-			WHERE f.rows IS NULL AND t.id = f.table_id AND d.schema = quantadb_mm.replicated_schema(t.relation))
+	SELECT quantadb_mm.lift_fence(f.token) FROM quantadb_mm.fences f
+	WHERE released AND NOT CASE WHEN condition IS NOT NULL
+		THEN EXISTS (SELECT FROM quantadb_mm.homes JOIN quantadb_mm.tables USING (name)
+			WHERE copy_due AND region = f.peer)
+		ELSE EXISTS (SELECT FROM quantadb_mm.due_copies d, quantadb_mm.tables t
+			WHERE t.id = f.table_id AND d.schema = quantadb_mm.replicated_schema(t.relation)) END
 $$;
 COMMENT ON FUNCTION quantadb_mm.receive_unfence IS
 	'end the fences of a transaction whose changes have arrived, and those that waited for a copy';
@@ -325,9 +326,6 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers
 SET quantadb.replicate_ddl = off AS $$
 BEGIN
 	PERFORM quantadb_mm.check_snapshot();
-	PERFORM quantadb_mm.place_sequence(relation, NULL) FROM quantadb_mm.pending JOIN pg_sequence ON seqrelid = relation
-	WHERE what = 'sequence' AND relation NOT IN (SELECT relation FROM quantadb_mm.sequences);
-	PERFORM quantadb_mm.return_taken_tables() WHERE EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'taken');
 	IF EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'new') THEN
 		PERFORM quantadb_mm.settle_new_tables();
 	END IF;
@@ -335,7 +333,6 @@ BEGIN
 		WHERE what = 'departure') THEN
 		PERFORM quantadb_mm.coordinate_departures();
 	END IF;
-	PERFORM quantadb_mm.end_stops();
 	DELETE FROM quantadb_mm.pending;
 END
 $$;

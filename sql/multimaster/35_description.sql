@@ -65,13 +65,11 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		'Drop the constraint.'
 	FROM pg_constraint WHERE conrelid = t.relation AND contype NOT IN ('p', 'u', 'x', 'f', 'c', 'n', 't')
 	UNION ALL
-	-- A peer would hold the update of an old orphan.  Replicated DDL adds a key only if it is valid for all rows.
+	-- A peer would hold the update of an old orphan.
 	SELECT format('foreign key "%s" %s', conname, problem), hint FROM pg_constraint f, LATERAL (
 		SELECT 'has a generated column', 'Share the table as "home".' WHERE quantadb_mm.has_generated_column(f)
 		UNION ALL SELECT 'has not been validated', 'Omit NOT VALID, or use ALTER TABLE ... VALIDATE CONSTRAINT.'
-		WHERE NOT convalidated AND (t.id IS NULL OR NOT EXISTS (
-			SELECT FROM quantadb_mm.schemas s JOIN pg_namespace n ON n.nspname = s.name
-			WHERE s.ddl AND n.oid = connamespace))) p (problem, hint)
+		WHERE NOT convalidated) p (problem, hint)
 	WHERE conrelid = t.relation AND contype = 'f' AND (t.kind = 'latest' OR quantadb_mm.is_home(confrelid))
 $$;
 COMMENT ON FUNCTION quantadb_mm.constraint_obstacles(quantadb_mm.tables) IS

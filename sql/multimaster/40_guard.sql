@@ -95,7 +95,7 @@ BEGIN
 			MESSAGE = format('cannot change %s of shared table %s', c.key, before ->> 'name'),
 			DETAIL = format('It is %s, and would be %s.', c.old, c.new),
 			HINT = CASE c.key WHEN 'name' THEN 'Move the table with ALTER TABLE ... SET SCHEMA.'
-				ELSE quantadb_mm.new_column_hint() END;
+				ELSE 'Add a column of the new kind, and fill it with UPDATE.' END;
 	END LOOP;
 	PERFORM quantadb_mm.follow_columns(t, freedom);
 	FOR c IN
@@ -114,25 +114,6 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.review IS
 	'record how a command has changed the description of a table, or refuse the command';
-
-CREATE FUNCTION quantadb_mm.judge(id int, named bool, command text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	detail text;
-	hint text;
-BEGIN
-	PERFORM quantadb_mm.review(id, named, command);
-	PERFORM quantadb_mm.check_restrictions(id);
-EXCEPTION WHEN feature_not_supported THEN
-	IF NOT named THEN
-		RAISE;
-	END IF;
-	GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT;
-	PERFORM quantadb_mm.refuse_or_take(t, SQLERRM, detail, hint) FROM quantadb_mm.tables t WHERE t.id = $1;
-	PERFORM quantadb_mm.review(id, named, command);
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.judge IS 'review(), with the rules for replicated DDL';
 
 CREATE FUNCTION quantadb_mm.refuse_internal_change(name text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -248,14 +229,15 @@ BEGIN
 		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e'
 			AND extname = 'quantadb_multimaster');
 	FOR t IN
-		SELECT s.id, (s.relation = ANY (affected)) IS TRUE AS named
+		SELECT s.id, s.relation, (s.relation = ANY (affected)) IS TRUE AS named
 		FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
 		WHERE NOT on_relation OR s.relation = ANY (affected)
 			OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
 	LOOP
-		PERFORM quantadb_mm.judge(t.id, t.named, tg_tag);
+		PERFORM quantadb_mm.check_declared(quantadb_mm.replicated_schema(t.relation))
+		WHERE t.named AND quantadb_mm.is_sending(t.relation);
+		PERFORM quantadb_mm.review(t.id, t.named, tg_tag);
 	END LOOP;
-	PERFORM quantadb_mm.check_validation(affected) WHERE quantadb_mm.command() -> 'skips_validation' = 'true';
 	PERFORM quantadb_mm.follow_sequences(affected);
 END
 $$;
@@ -267,8 +249,6 @@ SET quote_all_identifiers = off AS $$
 DECLARE
 	o record;
 	affected int[] := '{}';
-	losing int[] := '{}';			-- the tables that lose a column with values
-	sending bool := quantadb_mm.command() -> 'local' = 'false' AND NOT quantadb_mm.command() ? 'entry';
 BEGIN
 	IF NOT EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE NOT is_temporary) THEN
 		RETURN;
@@ -281,27 +261,15 @@ BEGIN
 		FROM pg_event_trigger_dropped_objects()
 		WHERE NOT (object_type = 'trigger' AND address_names[3] ~ '^RI_ConstraintTrigger_')) schemas (name);
 	FOR o IN
-		SELECT t.name, min(p.peer) AS peer
+		SELECT d.object_identity AS name
 		FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
-			JOIN quantadb_mm.pairs p ON p.table_id = t.id AND p.facts <> '{}'
-		WHERE d.object_type = 'table' AND (quantadb_mm.command() -> 'local' = 'false' AND d.schema_name IN (
-			SELECT name FROM quantadb_mm.active_schemas WHERE ddl)) IS NOT TRUE
-		GROUP BY t.name
+		WHERE d.object_type = 'table' AND EXISTS (SELECT FROM quantadb_mm.peers)
+			AND (quantadb_mm.command() -> 'local' = 'false'
+				AND d.schema_name IN (SELECT name FROM quantadb_mm.active_schemas WHERE ddl)) IS NOT TRUE
 	LOOP
-		RAISE WARNING 'dropping table %, which region "%" still shares', o.name, o.peer
-			USING HINT = 'Drop it in all regions. A new table of that name is local until you call quantadb_share().';
+		RAISE dependent_objects_still_exist USING MESSAGE = format('cannot drop shared table %s', o.name),
+			DETAIL = 'Other regions could be writing it.', HINT = quantadb_mm.unshare_hint();
 	END LOOP;
-	PERFORM quantadb_mm.stop_for_drop(s.name, array_agg(t),
-		format('cannot drop shared table %s', min(d.object_identity)))
-	FROM pg_event_trigger_dropped_objects() d JOIN quantadb_mm.tables t ON t.relation = d.objid
-		JOIN quantadb_mm.active_schemas s ON s.name = d.schema_name JOIN pg_namespace n ON n.nspname = s.name
-	WHERE sending AND d.object_type = 'table' AND s.ddl GROUP BY s.name;
-
-	-- A newer table may have taken over the rows.  In the origin, its lock would count as a use; see 49_stops.sql.
-	PERFORM quantadb_mm.pass_copied_values(t) FROM quantadb_mm.tables t JOIN pg_class c ON c.oid = t.relation
-	WHERE quantadb_mm.command() ? 'entry' AND t.kind = 'latest' AND t.id > (
-		SELECT min(id) FROM pg_event_trigger_dropped_objects() JOIN quantadb_mm.tables ON relation = objid
-		WHERE object_type = 'table');
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table'
 		AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);
@@ -315,6 +283,8 @@ BEGIN
 			JOIN quantadb_mm.tables t ON t.relation = c.oid
 	LOOP
 		affected := affected || o.id;
+		PERFORM quantadb_mm.check_declared(quantadb_mm.replicated_schema(o.relation))
+		WHERE quantadb_mm.is_sending(o.relation);
 		IF o.name = ANY (CASE o.object_type WHEN 'trigger' THEN '{quantadb_capture, quantadb_no_truncate}'
 			WHEN 'table column' THEN o.needed END) THEN
 			RAISE dependent_objects_still_exist USING
@@ -322,18 +292,18 @@ BEGIN
 					o.relation),
 				HINT = 'Call quantadb_unshare() in all regions first.';
 		ELSIF o.object_type = 'table column' THEN
-			losing := losing || CASE WHEN o.columns ? o.name THEN o.id END;
-			PERFORM quantadb_mm.warn_of_late_values(o.id, o.name) WHERE o.columns ? o.name;
+			IF o.columns ? o.name AND NOT quantadb_mm.is_replicated(o.relation)
+				AND EXISTS (SELECT FROM quantadb_mm.peers) THEN
+				RAISE dependent_objects_still_exist USING
+					MESSAGE = format('cannot drop column "%s" of shared table %s', o.name, o.relation),
+					DETAIL = 'Other regions could be writing it.', HINT = quantadb_mm.unshare_hint();
+			END IF;
 			UPDATE quantadb_mm.tables
 			SET columns = columns - o.name, added = added - o.name,
 				dropped = dropped || jsonb_build_object(o.name, NULL)
 			WHERE id = o.id;
 		END IF;
 	END LOOP;
-	PERFORM quantadb_mm.stop_for_drop(schema, array_agg(t),
-		format('cannot drop a column of shared table %s', min(t.relation::text)))
-	FROM quantadb_mm.tables t, quantadb_mm.replicated_schema(t.relation) schema
-	WHERE sending AND t.id = ANY (losing) AND schema IS NOT NULL GROUP BY schema;
 
 	IF tg_tag ~ '^DROP ' THEN
 		PERFORM quantadb_mm.review_internals()
@@ -368,17 +338,14 @@ BEGIN
 	IF t.id IS NULL OR quantadb_mm.freedom(t) = 'values' THEN
 		RETURN;
 	ELSIF reason & 2 <> 0 OR computes AND quantadb_mm.command() -> 'converts_alike' = 'true' IS NOT TRUE THEN
-		IF NOT quantadb_mm.take(t, refusal, true) THEN
-			RAISE feature_not_supported USING MESSAGE = refusal, DETAIL = 'The other regions would not receive them.',
-				HINT = 'Add a column with a constant default or none, and fill it with UPDATE. '
-					'With replicated DDL, USING can have casts and immutable functions.';
-		END IF;
+		RAISE feature_not_supported USING MESSAGE = refusal, DETAIL = 'The other regions would not receive them.',
+			HINT = 'Add a column with a constant default or none, and fill it with UPDATE. '
+				'In a migration, USING can have casts and immutable functions.';
 	ELSIF computes AND quantadb_mm.freedom(t) = 'none' THEN
-		PERFORM quantadb_mm.refuse_or_take(t, refusal, 'Other regions could be writing the old values.',
-			quantadb_mm.new_column_hint());
+		RAISE feature_not_supported USING MESSAGE = refusal, DETAIL = 'Other regions could be writing the old values.',
+			HINT = quantadb_mm.unshare_hint();
 	END IF;
-	t := (SELECT s FROM quantadb_mm.tables s WHERE s.id = t.id);
-	IF quantadb_mm.freedom(t) <> 'values' AND NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
+	IF NOT t.columns ?& ARRAY(SELECT jsonb_object_keys(columns)) THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot add a column to shared table %s in a command that rewrites the table', t.relation),
 			HINT = 'Use two ALTER TABLE commands.';
@@ -394,13 +361,7 @@ DECLARE
 BEGIN
 	PERFORM quantadb_mm.refuse_internal_change(relname) FROM pg_class
 	WHERE oid = relation AND relnamespace = 'quantadb_mm'::regnamespace AND (is_unique OR relname <> 'conflicts');
-	IF is_unique AND columns <> t.key AND quantadb_mm.is_sending(relation)
-		AND NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
-		RAISE feature_not_supported USING
-			MESSAGE = format('cannot alter shared table %s: writes of other regions could violate the index',
-				t.relation),
-			HINT = quantadb_mm.home_hint(t);
-	ELSIF is_unique AND t.kind <> 'home' AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
+	IF is_unique AND t.kind <> 'home' AND columns <> t.key AND (t.region_column = ANY (columns)) IS NOT TRUE THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot alter shared table %s: the index would enforce a constraint that writes in two regions could violate',
 				t.relation),

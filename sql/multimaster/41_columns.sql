@@ -36,29 +36,12 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.check_default(quantadb_mm.tables, text) IS
 	'raise an error if a peer has added a column with another default';
 
-CREATE FUNCTION quantadb_mm.new_column_hint() RETURNS text
+CREATE FUNCTION quantadb_mm.unshare_hint() RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT 'Add a new column, and have all regions write it. '
-		'After quantadb_wait_for_peers(), copy the remaining values, and drop the old column.'
+	SELECT 'With replicated DDL, run the command between quantadb_begin_migration() and quantadb_end_migration(). '
+		'Otherwise stop writing to the table, call quantadb_wait_for_peers(), and then quantadb_unshare() in all regions.'
 $$;
-COMMENT ON FUNCTION quantadb_mm.new_column_hint IS 'how to replace a column without losing the writes of other regions';
-
--- Replicated DDL stops the peers' writes instead; see 49_stops.sql.
-CREATE FUNCTION quantadb_mm.warn_of_late_values(table_id int, column_name text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE id = $1);
-	peer text := (SELECT min(p.peer) FROM quantadb_mm.pairs p WHERE p.table_id = $1 AND facts <> '{}');
-BEGIN
-	IF peer IS NOT NULL AND t.added - column_name <> '{}' AND NOT quantadb_mm.is_replicated(t.relation) THEN
-		RAISE WARNING 'dropping column "%" of table %, which region "%" shares', column_name, t.relation, peer
-			USING DETAIL = 'Values that arrive later are discarded, so a copy that was made here lacks them.',
-				HINT = 'If another column replaces it, copy the values in each region that still has it.';
-	END IF;
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.warn_of_late_values IS
-	'warn if an added column can be an incomplete copy of the one that is being dropped';
+COMMENT ON FUNCTION quantadb_mm.unshare_hint IS 'how to change a table without losing the writes of other regions';
 
 -- PostgreSQL evaluates a default such as now() once, and keeps the value for the existing rows in pg_attribute.
 -- A replicated command brings the value of its origin, which can replace ours while nothing has been derived from it.
@@ -105,7 +88,7 @@ BEGIN
 	ELSIF NOT quantadb_mm.widens(old, new) OR name = ANY (t.key) AND NOT same_scale THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot change the type of column "%s" of shared table %s', name, t.relation),
-			DETAIL = 'A column can only be widened.', HINT = quantadb_mm.new_column_hint();
+			DETAIL = 'A column can only be widened.', HINT = quantadb_mm.unshare_hint();
 	ELSIF (old ~ '^time' OR NOT same_scale) AND NOT quantadb_mm.is_replicated(t.relation)
 		AND EXISTS (SELECT p.name FROM quantadb_mm.peers p EXCEPT SELECT peer FROM quantadb_mm.pairs
 			WHERE table_id = t.id) THEN
@@ -131,7 +114,7 @@ BEGIN
 	IF renamed IS NOT NULL AND freedom = 'none' THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot rename column "%s" of shared table %s', renamed, t.relation),
-			HINT = quantadb_mm.new_column_hint();
+			HINT = quantadb_mm.unshare_hint();
 	END IF;
 	FOR c IN
 		SELECT key AS name, t.columns ->> key AS old_type, value AS new_type, attnum,
@@ -163,8 +146,6 @@ BEGIN
 		t.added := t.added ||
 			jsonb_build_object(c.name, CASE WHEN theirs ? c.name THEN theirs ->> c.name ELSE c.initial END);
 		t.dropped := t.dropped - c.name;
-		PERFORM quantadb_mm.note_addition(t.relation, c.attnum)
-		WHERE renamed IS NULL AND quantadb_mm.is_replicated(t.relation);
 		PERFORM quantadb_mm.check_new_column(t, c.name, c.attnum, c.initial)
 		WHERE freedom <> 'values' AND renamed IS NULL;
 	END LOOP;

@@ -149,6 +149,25 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.skipped_positions IS 'the end of the ranges that are too small for a sequence';
 
+CREATE FUNCTION quantadb_mm.sequence_problem(sequence oid, OUT problem text, OUT hint text)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	b record := quantadb_mm.bounds(sequence);
+BEGIN
+	IF b.cycles THEN
+		problem := 'has a sequence that cycles';
+		hint := 'Use ALTER SEQUENCE ... NO CYCLE.';
+	ELSIF NOT b.logged THEN
+		problem := 'has an unlogged sequence';
+		hint := 'Use ALTER SEQUENCE ... SET LOGGED.';
+	ELSIF b.number IS NULL AND b.high < quantadb_mm.last_position(sequence) THEN
+		problem := 'has a sequence with a limit of its own';
+		hint := 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.';
+	END IF;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.sequence_problem IS 'why the parameters of a sequence allow no range; null if they do';
+
 -- Different values must stay different, so a default may only cast them or add a prefix.
 CREATE FUNCTION quantadb_mm.sequences_of(relation regclass)
 RETURNS TABLE (column_name text, sequence oid, is_number bool, problem text, hint text)
@@ -172,13 +191,10 @@ BEGIN
 				WHERE d.refclassid = 'pg_class'::regclass) q ON true
 		WHERE (f.adrelid, f.adnum) = (a.attrelid, a.attnum) AND how IS NOT NULL) u (sequence, plain)
 		LEFT JOIN LATERAL (
-			SELECT problem, hint FROM quantadb_mm.bounds(u.sequence) b, LATERAL (VALUES
+			SELECT v.problem, v.hint FROM quantadb_mm.sequence_problem(u.sequence) own, LATERAL (VALUES
 				(1, NOT u.plain, 'computes its values from a sequence', 'Use nextval() itself as the default.'),
-				(2, b.cycles, 'has a sequence that cycles', 'Use ALTER SEQUENCE ... NO CYCLE.'),
-				(3, NOT b.logged, 'has an unlogged sequence', 'Use ALTER SEQUENCE ... SET LOGGED.'),
-				(4, b.number IS NULL AND b.high < quantadb_mm.last_position(u.sequence),
-					'has a sequence with a limit of its own', 'Use ALTER SEQUENCE ... NO MINVALUE NO MAXVALUE.'),
-				(5, NOT has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = $1), u.sequence,
+				(2, own.problem IS NOT NULL, own.problem, own.hint),
+				(3, NOT has_sequence_privilege((SELECT relowner FROM pg_class WHERE oid = $1), u.sequence,
 					'USAGE, UPDATE'),
 					'has a sequence that the table''s owner may not use', 'Grant USAGE on the sequence to the owner.')
 			) v (rank, applies, problem, hint) WHERE applies ORDER BY rank LIMIT 1) p ON true

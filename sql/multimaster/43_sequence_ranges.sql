@@ -46,28 +46,6 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.choose_range IS 'the range in which a sequence continues; null if none is left';
 
--- To widen a key, Django before 4.1 drops its sequence, makes a new one the default, and calls setval() with the
--- greatest key.  So the successor gets its range with the next command or at the commit, and must not be
--- used until then.
-CREATE FUNCTION quantadb_mm.postpone_range(sequence oid) RETURNS bool
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-	IF NOT EXISTS (SELECT FROM quantadb_mm.pending WHERE what = 'dropped sequence')
-		OR sequence IN (SELECT relation FROM quantadb_mm.sequences
-			UNION SELECT relation FROM quantadb_mm.pending WHERE what = 'sequence') THEN
-		RETURN false;
-	END IF;
-	INSERT INTO quantadb_mm.pending (what, relation, data)
-	SELECT 'sequence', $1, jsonb_build_array(quantadb_mm.drawn($1),
-		max(quantadb_mm.query_table(t.relation,
-			format('SELECT max(%I) FROM ONLY %s', column_name, t.relation))::numeric))
-	FROM quantadb_mm.shared_users($1) t, quantadb_mm.ranged_columns(t) c WHERE c.sequence = $1 AND c.is_number;
-	RETURN true;
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.postpone_range IS
-	'whether a sequence may replace another; records its harmless positions';
-
 CREATE FUNCTION quantadb_mm.lock_sequence(sequence oid) RETURNS void
 AS 'MODULE_PATHNAME', 'qdb_sql_lock_sequence' LANGUAGE C STRICT;
 COMMENT ON FUNCTION quantadb_mm.lock_sequence IS 'take the lock of ALTER SEQUENCE';
@@ -85,12 +63,6 @@ DECLARE
 	is_new bool := NOT EXISTS (SELECT FROM quantadb_mm.sequences WHERE relation = sequence);
 	r quantadb_mm.value_range;
 BEGIN
-	IF is_new AND EXISTS (SELECT FROM quantadb_mm.pending
-			WHERE what = 'sequence' AND relation = sequence AND NOT data @> to_jsonb(quantadb_mm.drawn(sequence))) THEN
-		RAISE feature_not_supported USING
-			MESSAGE = format('cannot use sequence %s before it has a range of this region', sequence::regclass),
-			HINT = 'After replacing the sequence of a shared table, run ALTER SEQUENCE ... OWNED BY, or commit.';
-	END IF;
 	used := greatest(used, quantadb_mm.used_position(sequence, own), quantadb_mm.skipped_positions(sequence));
 	IF b.number = own AND NOT is_new AND used < b.high AND used <= quantadb_mm.drawn(sequence) THEN
 		RETURN;
@@ -115,6 +87,7 @@ BEGIN
 	PERFORM quantadb_mm.restart_sequence(sequence,
 		least(b.sign * r.low, b.sign * r.high)::bigint, greatest(b.sign * r.low, b.sign * r.high)::bigint,
 		(b.sign * (greatest(used, r.low - 1) + b.step))::bigint);
+	PERFORM quantadb_mm.announce_range(sequence);
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.place_sequence IS 'make a sequence continue in a range of ours, beyond a position';
@@ -132,14 +105,16 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.continue_sequences IS 'skip the values of this region that a copy has brought back';
 
 -- A migration that copies rows brings our old keys into a table with a new sequence, and its setval() is local.
--- Only the rest of the current range matters, because place_sequence() examines each later one.
+-- Only the rest of the current range matters, because place_sequence() examines each later one.  A column without an
+-- index may repeat values, and would have to be read whole.
 CREATE FUNCTION quantadb_mm.pass_copied_values(t quantadb_mm.tables) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
 	c record;
 BEGIN
 	FOR c IN SELECT * FROM quantadb_mm.ranged_columns(t) r, quantadb_mm.bounds(r.sequence) b
-		WHERE r.is_number AND b.number = quantadb_mm.current_number()
+		WHERE r.is_number AND b.number = quantadb_mm.current_number() AND EXISTS (SELECT FROM pg_index
+			WHERE indrelid = t.relation AND r.column_name = ANY (quantadb_mm.column_names(indrelid, indkey::int2[])))
 	LOOP
 		CONTINUE WHEN quantadb_mm.query_table(t.relation, format(
 			CASE c.sign WHEN 1 THEN 'SELECT max(%1$I) FROM ONLY %2$s WHERE %1$I > %3$s AND %1$I <= %4$s'
@@ -155,6 +130,21 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a table skip the values of its rows';
+
+CREATE FUNCTION quantadb_mm.pass_rows(t quantadb_mm.tables) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT CASE t.kind WHEN 'owned' THEN quantadb_mm.advance_sequences(t) ELSE quantadb_mm.pass_copied_values(t) END
+$$;
+COMMENT ON FUNCTION quantadb_mm.pass_rows IS 'before a table becomes writable, make its sequences skip its rows';
+
+CREATE FUNCTION quantadb_mm.is_within_keys(sequence oid, p numeric) RETURNS bool
+LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT EXISTS (SELECT FROM quantadb_mm.bounds($1) b, quantadb_mm.shared_users($1) t, quantadb_mm.ranged_columns(t) c
+		WHERE CASE WHEN c.sequence = $1 AND c.is_number THEN p - b.step <= b.sign * quantadb_mm.query_table(t.relation,
+			format('SELECT %s(%I) FROM ONLY %s', CASE b.sign WHEN 1 THEN 'max' ELSE 'min' END, c.column_name,
+				t.relation))::numeric END)
+$$;
+COMMENT ON FUNCTION quantadb_mm.is_within_keys IS 'whether a position is at most one step beyond the stored values';
 
 -- Plans call these instead of setval(); see multimaster/set_value.c.
 CREATE FUNCTION quantadb_mm.set_value(sequence regclass, value bigint) RETURNS bigint
@@ -176,14 +166,11 @@ DECLARE
 BEGIN
 	IF (b.number = quantadb_mm.current_number() AND sequence IN (SELECT relation FROM quantadb_mm.sequences)
 			AND pg_has_role(caller, (SELECT relowner FROM pg_class WHERE oid = sequence), 'USAGE')) IS NOT TRUE
-		OR NOT EXISTS (SELECT FROM quantadb_mm.shared_users(sequence) WHERE kind <> 'owned') THEN
+		OR NOT quantadb_mm.needs_range(sequence) THEN
 		RETURN false;
 	ELSIF wanted < b.low OR (quantadb_mm.range_at(wanted)).number = b.number THEN
 		PERFORM quantadb_mm.place_sequence(sequence, used);
-	ELSIF EXISTS (SELECT FROM quantadb_mm.shared_users($2) t, quantadb_mm.ranged_columns(t) c
-			WHERE c.sequence = $2 AND CASE WHEN c.is_number THEN wanted - b.step <= b.sign * quantadb_mm.query_table(
-				t.relation, format('SELECT %s(%I) FROM ONLY %s', CASE b.sign WHEN 1 THEN 'max' ELSE 'min' END,
-					c.column_name, t.relation))::numeric END) THEN
+	ELSIF quantadb_mm.is_within_keys(sequence, wanted) THEN
 		PERFORM quantadb_mm.place_sequence(sequence, NULL);
 	ELSE
 		RETURN false;
@@ -202,7 +189,7 @@ DECLARE
 	b record := quantadb_mm.bounds(sequence);
 	known quantadb_mm.sequences := (SELECT s FROM quantadb_mm.sequences s WHERE relation = sequence);
 BEGIN
-	IF NOT EXISTS (SELECT FROM quantadb_mm.shared_users(sequence) WHERE kind <> 'owned') THEN
+	IF NOT quantadb_mm.needs_range(sequence) THEN
 		DELETE FROM quantadb_mm.sequences WHERE relation = sequence;
 	-- A new type replaces a bound that was the limit of the old type.
 	ELSIF b.cycles OR NOT b.logged OR (b.number IS DISTINCT FROM quantadb_mm.current_number()
@@ -219,6 +206,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.review_sequence IS 'refuse a command that has freed a sequence from its range';
 
 -- A database without a number may be in the middle of pg_restore.  It gets its ranges when it adds a peer.
+-- A new sequence of a migration gets its range at the end.  A sequence may have got another name.
 CREATE FUNCTION quantadb_mm.follow_sequences(affected oid[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
@@ -236,25 +224,29 @@ BEGIN
 			SELECT u.id FROM pg_sequence, quantadb_mm.shared_users(seqrelid) u WHERE seqrelid = ANY (affected)
 		) named JOIN quantadb_mm.tables t USING (id), quantadb_mm.ranged_columns(t) c, quantadb_mm.bounds(c.sequence) b
 		WHERE CASE WHEN own IS NULL THEN b.number IS NULL AND c.column_name = ANY (t.key)
-			ELSE b.number IS DISTINCT FROM own OR b.high <= quantadb_mm.skipped_positions(c.sequence)
-				OR c.sequence NOT IN (SELECT relation FROM quantadb_mm.sequences) END
+			WHEN c.sequence NOT IN (SELECT relation FROM quantadb_mm.sequences)
+				THEN NOT quantadb_mm.is_migrating(t.relation)
+			ELSE b.number IS DISTINCT FROM own OR b.high <= quantadb_mm.skipped_positions(c.sequence) END
+		UNION
+		SELECT relation FROM quantadb_mm.sequences, quantadb_mm.bounds(relation) b
+		WHERE relation = ANY (affected) AND b.number IS DISTINCT FROM own AND own IS NOT NULL
 		ORDER BY 1
 	LOOP
-		PERFORM quantadb_mm.place_sequence(s, NULL) WHERE NOT quantadb_mm.postpone_range(s);
+		PERFORM quantadb_mm.place_sequence(s, NULL);
 	END LOOP;
+	PERFORM quantadb_mm.announce_range(relation) FROM quantadb_mm.sequences WHERE relation = ANY (affected);
+	PERFORM quantadb_mm.check_table_sequences(t, true) FROM quantadb_mm.tables t
+	WHERE CASE WHEN relation = ANY (affected) AND own IS NOT NULL THEN NOT quantadb_mm.is_replicated(relation) END;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.follow_sequences IS 'after DDL on these relations, arrange new and widened sequences';
 
 CREATE FUNCTION quantadb_mm.forget_sequences() RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	WITH dropped AS (
-		DELETE FROM quantadb_mm.sequences USING pg_event_trigger_dropped_objects()
-		WHERE relation = objid AND object_type = 'sequence' RETURNING relation, original),
-	noted AS (
-		INSERT INTO quantadb_mm.pending (what, relation) SELECT 'dropped sequence', relation FROM dropped
-		WHERE original AND quantadb_mm.command() ? 'entry' IS NOT TRUE RETURNING relation)
-	SELECT quantadb_mm.finish_at_commit() FROM noted
+	DELETE FROM quantadb_mm.sequences USING pg_event_trigger_dropped_objects()
+	WHERE relation = objid AND object_type = 'sequence';
+	DELETE FROM quantadb_mm.local_sequences USING pg_event_trigger_dropped_objects()
+	WHERE relation = objid AND object_type = 'sequence';
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_sequences IS 'remove the entries of the sequences that a command has dropped';
 
@@ -268,7 +260,7 @@ DECLARE
 	next numeric;
 BEGIN
 	FOR s IN DELETE FROM quantadb_mm.sequences q WHERE relation = ANY ($1)
-		AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q.relation) WHERE kind <> 'owned') RETURNING relation
+		AND NOT quantadb_mm.needs_range(q.relation) RETURNING relation
 	LOOP
 		PERFORM quantadb_mm.lock_sequence(s);
 		b := quantadb_mm.bounds(s);
@@ -289,8 +281,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = of
 	SELECT relation::regclass, b.number, (b.sign * b.low)::bigint, (b.sign * b.high)::bigint, div(rest, b.step)::bigint,
 		round(100 * rest / (b.high - b.low + 1), 1),
 		(quantadb_mm.choose_range(relation, b.high, b.number)).low IS NOT NULL
-	FROM (SELECT relation FROM quantadb_mm.sequences s
-		WHERE EXISTS (SELECT FROM quantadb_mm.shared_users(s.relation) WHERE kind <> 'owned') OFFSET 0) s,
+	FROM (SELECT relation FROM quantadb_mm.sequences s WHERE quantadb_mm.needs_range(s.relation) OFFSET 0) s,
 		quantadb_mm.bounds(relation) b,
 		LATERAL (SELECT b.high - b.sign * quantadb_mm.peek_sequence(relation, b.sign * b.step) OFFSET 0) d (rest)
 	WHERE b.number IS NOT NULL
@@ -305,7 +296,7 @@ CREATE FUNCTION @extschema@.quantadb_next_range(sequence regclass, large bool) R
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 BEGIN
 	IF NOT EXISTS (SELECT FROM quantadb_mm.shared_users($1) t, quantadb_mm.ranged_columns(t) c WHERE c.sequence = $1)
-	THEN
+		AND NOT ($1 IN (SELECT relation FROM quantadb_mm.sequences) AND quantadb_mm.is_loose($1)) THEN
 		RAISE undefined_object USING MESSAGE = format('%s is not a sequence with a range', $1),
 			HINT = 'The view quantadb_sequences lists those sequences.';
 	END IF;

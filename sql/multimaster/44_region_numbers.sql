@@ -41,7 +41,8 @@ BEGIN
 		END IF;
 		INSERT INTO quantadb_mm.numbers VALUES ($1, here);
 		PERFORM quantadb_mm.place_sequence(sequence, NULL)
-		FROM (SELECT DISTINCT sequence FROM quantadb_mm.tables t, quantadb_mm.ranged_columns(t) ORDER BY 1) s;
+		FROM (SELECT sequence FROM quantadb_mm.tables t, quantadb_mm.ranged_columns(t)
+			UNION SELECT relation FROM quantadb_mm.sequences WHERE quantadb_mm.is_loose(relation) ORDER BY 1) s;
 	END IF;
 END
 $$;
@@ -93,6 +94,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.claim_number IS 'record the number of a peer if it is free, and list the numbers';
 
 -- Sequences can have other names in other regions, so a "mark" names a table and a column, with a position.
+-- That of a loose sequence names the sequence.
 CREATE FUNCTION quantadb_mm.marked_sequences(marks jsonb)
 RETURNS TABLE (mark jsonb, relation regclass, sequence oid, is_number bool)
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
@@ -100,6 +102,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		coalesce((SELECT relation FROM quantadb_mm.tables WHERE name = m ->> 'name'), to_regclass(m ->> 'table')) r,
 		quantadb_mm.sequences_of(r) s
 	WHERE s.column_name = m ->> 'column' AND s.sequence IS NOT NULL
+	UNION ALL
+	SELECT m, NULL, seqrelid, false FROM jsonb_array_elements(marks) m
+		JOIN pg_sequence ON seqrelid = to_regclass(m ->> 'sequence')
 $$;
 COMMENT ON FUNCTION quantadb_mm.marked_sequences IS 'the local sequence of each mark';
 
@@ -125,6 +130,7 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = of
 	) m (sequence, used)
 	WHERE EXISTS (SELECT FROM quantadb_mm.shared_users(m.sequence) t, quantadb_mm.ranged_columns(t) c
 		WHERE c.sequence = m.sequence)
+		OR quantadb_mm.is_loose(sequence) AND (quantadb_mm.sequence_problem(sequence)).problem IS NULL
 $$;
 COMMENT ON FUNCTION quantadb_mm.pass_marks IS 'make the sequences of shared tables continue beyond the marks';
 
@@ -165,7 +171,11 @@ CREATE FUNCTION quantadb_mm.agree_on_number(peer text, conninfo text) RETURNS vo
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
 	here text := quantadb_mm.region_name();
-	marks jsonb := (SELECT jsonb_agg(m) FROM quantadb_mm.tables t, quantadb_mm.marks_of(t) m);
+	marks jsonb := (SELECT jsonb_agg(m) FROM (
+		SELECT quantadb_mm.marks_of(t) FROM quantadb_mm.tables t
+		UNION ALL
+		SELECT jsonb_build_object('sequence', relation::regclass::text) FROM quantadb_mm.sequences
+		WHERE quantadb_mm.is_loose(relation)) marks (m));
 	taken jsonb := coalesce(CASE WHEN peer IS NOT NULL AND quantadb_mm.current_number() IS NULL
 		THEN quantadb_mm.claim_at(peer, conninfo, NULL, NULL) -> 'taken' END, '{}');
 	wanted int;
@@ -215,12 +225,18 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.agree_on_number IS 'make sure that this region has a number that no peer has';
 
--- With "peers" null, no peer is contacted, and no other region may have used the table without a range.
+-- With "peers" null, no peer is contacted, and no other region may have used the sequences without a range.
+CREATE FUNCTION quantadb_mm.settle_marks(marks jsonb, peers jsonb) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT quantadb_mm.pass_marks(marks);
+	SELECT count(quantadb_mm.pass_marks(
+		quantadb_mm.trade_marks(name, quantadb_mm.conninfo_of(name), marks, quantadb_mm.own_number())))
+	FROM jsonb_object_keys(peers) name WHERE marks IS NOT NULL;
+$$;
+COMMENT ON FUNCTION quantadb_mm.settle_marks IS 'place the marked sequences beyond the values that any region has used';
+
 CREATE FUNCTION quantadb_mm.arrange_sequences(t quantadb_mm.tables, peers jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-DECLARE
-	marks jsonb;
-	s record;
 BEGIN
 	IF t.kind = 'owned' THEN
 		RETURN;
@@ -229,16 +245,9 @@ BEGIN
 		PERFORM quantadb_mm.agree_on_number(NULL, NULL);
 	END IF;
 	INSERT INTO quantadb_mm.ranged_tables VALUES (t.id) ON CONFLICT DO NOTHING;
-	FOR s IN SELECT * FROM quantadb_mm.sequences_of(t.relation) WHERE problem IS NOT NULL LOOP
-		RAISE WARNING 'column "%" of table % %, so two regions can get the same value',
-			s.column_name, t.relation, s.problem USING HINT = s.hint;
-	END LOOP;
-	marks := (SELECT jsonb_agg(m) FROM quantadb_mm.marks_of(t) m);
-	PERFORM quantadb_mm.pass_marks(marks);
-	FOR s IN SELECT name FROM jsonb_object_keys(peers) name WHERE marks IS NOT NULL LOOP
-		PERFORM quantadb_mm.pass_marks(
-			quantadb_mm.trade_marks(s.name, quantadb_mm.conninfo_of(s.name), marks, quantadb_mm.own_number()));
-	END LOOP;
+	IF NOT quantadb_mm.is_migrating(t.relation) THEN
+		PERFORM quantadb_mm.settle_marks((SELECT jsonb_agg(m) FROM quantadb_mm.marks_of(t) m), peers);
+	END IF;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.arrange_sequences IS 'give the sequences of a newly shared table ranges of this region';

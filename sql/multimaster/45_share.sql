@@ -349,11 +349,17 @@ BEGIN
 		PERFORM quantadb_mm.add_triggers(r);
 	END LOOP;
 	LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
+	FOR r IN SELECT oid FROM unnest(relations) oid WHERE quantadb_mm.is_migrating(oid) LOOP
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('cannot share table %s while a migration of its schema is open', r),
+			HINT = 'Call quantadb_end_migration() in the home of the schema first.';
+	END LOOP;
 	FOREACH r IN ARRAY relations LOOP
 		PERFORM quantadb_mm.share_table(r, wanted -> r::oid::text, peers);
 	END LOOP;
 	FOR t IN SELECT * FROM quantadb_mm.tables WHERE relation = ANY (relations) ORDER BY id LOOP
 		PERFORM quantadb_mm.check_table(t, 'share');
+		PERFORM quantadb_mm.check_table_sequences(t, false);
 		INSERT INTO quantadb_mm.descriptions VALUES (t.id, quantadb_mm.facts(t));
 	END LOOP;
 	FOR t IN SELECT * FROM quantadb_mm.tables WHERE relation = ANY (relations) ORDER BY id LOOP
@@ -378,6 +384,9 @@ BEGIN
 			HINT = 'For example: quantadb_share(''products'', ''home'', home => ''eu'').';
 	ELSIF existing.sharing = t.sharing OR existing.kind = 'home' AND t.kind = 'home' THEN
 		RAISE NOTICE 'table % is already shared, skipping', t.relation;
+		PERFORM quantadb_mm.arrange_sequences(existing, quantadb_mm.describe_peers())
+		WHERE t.kind = 'home' AND EXISTS (SELECT sequence FROM quantadb_mm.sequences_of($1) WHERE problem IS NULL
+			EXCEPT SELECT s.relation FROM quantadb_mm.sequences s);
 		RETURN;
 	ELSIF existing.id IS NOT NULL THEN
 		PERFORM quantadb_mm.refuse_duplicate(existing);
@@ -445,10 +454,11 @@ BEGIN
 	DELETE FROM quantadb_mm.homes WHERE name = t.name;
 	DELETE FROM quantadb_mm.fences WHERE table_id = t.id;
 	DELETE FROM quantadb_mm.ranged_tables WHERE table_id = t.id;
-	DELETE FROM quantadb_mm.late_writes WHERE table_id = t.id;
+	DELETE FROM quantadb_mm.emptied WHERE relation = t.relation;
 
-	-- Messages about home tables can be for a later table of this name.
-	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name AND family <> '*' RETURNING kind)
+	-- Messages about home tables, and those that wait for an entry of the log, can be for a later table of this name.
+	WITH held AS (DELETE FROM quantadb_mm.held WHERE table_name = t.name AND family <> '*'
+		AND substring(sharing FROM ' since (.*)') IS NOT DISTINCT FROM t.since RETURNING kind)
 	SELECT count(*) INTO dropped FROM held WHERE kind = 'w';
 	IF dropped > 0 THEN
 		RAISE WARNING '% held changes of table % will not be applied', dropped, t.name;

@@ -113,14 +113,14 @@ COMMENT ON FUNCTION quantadb_mm.shared_options IS 'the options of all shared tab
 
 -- Changing the kind is an entry of the schema's log, from a home table or to one.  All regions have the same
 -- rows at that point, so the versions start again.  A region that may have other rows fetches a copy.
-CREATE FUNCTION quantadb_mm.begin_home(t quantadb_mm.tables, entry jsonb) RETURNS void
+CREATE FUNCTION quantadb_mm.begin_home(t quantadb_mm.tables, entry jsonb, home text, outdated bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	INSERT INTO quantadb_mm.homes (name, region, term, place, filled)
-	VALUES (t.name, entry ->> 'origin', quantadb_mm.first_term(1, entry ->> 'id'),
-		CASE WHEN entry ->> 'origin' = quantadb_mm.region_name() AND NOT entry ? 'fetched' THEN quantadb_mm.place() END,
-			true)
+	VALUES (t.name, home, quantadb_mm.first_term(1, entry ->> 'id'),
+		CASE WHEN home = quantadb_mm.region_name() AND NOT outdated THEN quantadb_mm.place() END,
+		t.relation NOT IN (SELECT relation FROM quantadb_mm.emptied))
 $$;
-COMMENT ON FUNCTION quantadb_mm.begin_home IS 'make the origin of an entry of the log the home of a table';
+COMMENT ON FUNCTION quantadb_mm.begin_home IS 'give a table the home that an entry of the log names';
 
 CREATE FUNCTION quantadb_mm.clear_table(t quantadb_mm.tables, h quantadb_mm.homes) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
@@ -132,148 +132,71 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.clear_table IS
 	'in an apply worker, delete the rows of an outdated copy of a home table';
 
-CREATE FUNCTION quantadb_mm.convert(entry jsonb) RETURNS quantadb_mm.tables
+-- Deleting the versions would keep the writers waiting for as long as the table is large.  So the table gets another
+-- ID, and drop_old_versions() does that later.  A fence has done its work when the table has one writer.
+CREATE FUNCTION quantadb_mm.leave_versions(t quantadb_mm.tables) RETURNS int
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+	new int := nextval('quantadb_mm.tables_id_seq');
+BEGIN
+	DELETE FROM quantadb_mm.writers WHERE table_id = t.id;
+	DELETE FROM quantadb_mm.purged WHERE table_id = t.id;
+	DELETE FROM quantadb_mm.exchanges WHERE table_id = t.id;
+	UPDATE quantadb_mm.descriptions SET table_id = new WHERE table_id = t.id;
+	UPDATE quantadb_mm.pairs SET table_id = new, position = NULL, found = 0 WHERE table_id = t.id;
+	UPDATE quantadb_mm.ranged_tables SET table_id = new WHERE table_id = t.id;
+	RETURN new;
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.leave_versions IS 'separate a table from its history; returns its new ID';
+
+-- The peers' later messages wait for the entry, so a region that has the same rows needs no copy; see check_arrived().
+CREATE FUNCTION quantadb_mm.convert(t quantadb_mm.tables, entry jsonb, options jsonb) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
 DECLARE
-	t quantadb_mm.tables := (SELECT s FROM quantadb_mm.tables s WHERE name = entry ->> 'table');
 	h quantadb_mm.homes;
 	n quantadb_mm.tables;
 	outdated bool;
 BEGIN
 	PERFORM quantadb_mm.lock_table(t.relation, 'ShareRowExclusiveLock');
 	h := (SELECT o FROM quantadb_mm.homes o WHERE name = t.name FOR UPDATE);
-	n := quantadb_mm.define(t.relation, entry -> 'options' || jsonb_build_object('since', entry ->> 'since'));
+	n := quantadb_mm.define(t.relation, options || jsonb_build_object('since', entry ->> 'since'));
 	outdated := entry ? 'fetched' OR coalesce(h.copy_due, false) OR t.kind <> 'home' AND (
-		EXISTS (SELECT FROM quantadb_mm.holds WHERE table_name = t.name)
-			OR EXISTS (SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id));
+		EXISTS (SELECT FROM quantadb_mm.exchanges WHERE table_id = t.id)
+		OR EXISTS (SELECT FROM quantadb_mm.holds WHERE table_name = t.name) AND NOT entry ? 'migration');
 	PERFORM quantadb_mm.clear_table(t, h) WHERE outdated AND n.kind <> 'home';
-	PERFORM quantadb_mm.save_late_writes(t) WHERE t.kind <> 'home';
-	PERFORM quantadb_mm.forget_versions(t.id);
-	DELETE FROM quantadb_mm.exchanges WHERE table_id = t.id;
+	n.id := CASE t.kind WHEN 'home' THEN t.id ELSE quantadb_mm.leave_versions(t) END;
+	DELETE FROM quantadb_mm.fences WHERE table_id = t.id AND (n.id <> t.id OR entry ->> 'migration' = 'begin');
 	DELETE FROM quantadb_mm.homes WHERE name = t.name;
 	UPDATE quantadb_mm.tables
-	SET (kind, key, region_column, counters, delete_wins, sharing, since) = (n.kind, n.key, n.region_column, n.counters,
-		n.delete_wins, n.sharing, n.since),
+	SET (id, kind, key, region_column, counters, delete_wins, sharing, since) = (n.id, n.kind, n.key, n.region_column,
+		n.counters, n.delete_wins, n.sharing, n.since),
 		writer = quantadb_mm.writer_name(gen_random_uuid()::text), place = quantadb_mm.place(),
-		first_writer = 'shared#' || left(entry ->> 'id', 8), added = '{}', dropped = '{}', awaits = '{}'
+		first_writer = 'shared#' || left(entry ->> 'id', 8), added = '{}', dropped = '{}'
 	WHERE id = t.id RETURNING * INTO t;
 	IF t.kind = 'home' THEN
-		PERFORM quantadb_mm.begin_home(t, entry);
+		PERFORM quantadb_mm.begin_home(t, entry, coalesce(options ->> 'home', entry ->> 'origin'), outdated);
 		PERFORM quantadb_mm.require_copy(t.name, true) WHERE outdated;
 	ELSE
-		PERFORM quantadb_mm.check_table(t, 'share');
 		PERFORM quantadb_mm.note_writers(t.id, jsonb_build_object(t.writer, quantadb_mm.region_name()));
-		PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE outdated AND name = entry ->> 'origin';
-		PERFORM quantadb_mm.send_offer(t, '', false);
+		PERFORM quantadb_mm.block_writes(t, name) FROM quantadb_mm.peers WHERE outdated;
+		PERFORM CASE WHEN outdated THEN quantadb_mm.send_offer(t, '', false)
+			ELSE quantadb_mm.send_description(t, true) END;
 	END IF;
 	PERFORM quantadb_mm.reload();
-	PERFORM quantadb_mm.arrange_sequences(t, NULL) WHERE t.id NOT IN (SELECT table_id FROM quantadb_mm.ranged_tables);
-	IF t.kind = 'latest' THEN
-		PERFORM quantadb_mm.pass_copied_values(t);
-	ELSIF t.kind = 'owned' THEN
-		-- It got ranges as a home table, and nothing would renew them.
+	IF t.kind = 'owned' THEN
+		-- It can have got ranges as a home table, and nothing would renew them.
 		DELETE FROM quantadb_mm.ranged_tables WHERE table_id = t.id;
 		PERFORM quantadb_mm.release_sequences(ARRAY(SELECT sequence FROM quantadb_mm.sequences_of(t.relation)));
 	END IF;
-	RETURN t;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.convert IS 'give a table the options of an entry of the log';
+COMMENT ON FUNCTION quantadb_mm.convert IS 'give a table the options that an entry of the log has for it';
 
-CREATE FUNCTION quantadb_mm.log_kind(t quantadb_mm.tables, options jsonb) RETURNS quantadb_mm.tables
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-	-- Our last writes of the old kind must come before the entry.
-	PERFORM quantadb_mm.lock_table(t.relation, 'ShareRowExclusiveLock');
-	RETURN quantadb_mm.convert(quantadb_mm.append(quantadb_mm.replicated_schema(t.relation),
-		jsonb_build_object('table', t.name, 'options', options)));
-END
+CREATE FUNCTION quantadb_mm.apply_kind(entry jsonb) RETURNS void
+LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
+	SELECT quantadb_mm.convert(t, entry, entry -> 'options') FROM quantadb_mm.tables t WHERE name = entry ->> 'table';
+	SELECT quantadb_mm.check_table(t, 'share'), quantadb_mm.pass_rows(t) FROM quantadb_mm.tables t
+	WHERE name = entry ->> 'table' AND kind <> 'home';
 $$;
-COMMENT ON FUNCTION quantadb_mm.log_kind IS 'change the kind of a table here, and have the peers follow';
-
-CREATE FUNCTION quantadb_mm.has_applied(name text, number bigint) RETURNS bool
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-	SELECT NOT EXISTS (SELECT FROM quantadb_mm.schemas s WHERE s.name = $1 AND position < $2)
-$$;
-COMMENT ON FUNCTION quantadb_mm.has_applied IS 'false while an entry of a shared schema''s log is missing here';
-
-CREATE FUNCTION quantadb_mm.stop_other_writers(schema text, tables quantadb_mm.tables[], deadline timestamptz)
-RETURNS uuid LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-	question text := (SELECT format('quantadb_mm.has_applied(%L, %s)', schema,
-		coalesce(max(split_part(since, ' ', 1)::bigint), 0)) FROM unnest(tables));
-	peer text;
-BEGIN
-	-- A region that does not have the table yet could not fence it.
-	FOR peer IN SELECT name FROM quantadb_mm.peers LOOP
-		WHILE NOT quantadb_mm.ask_region(peer, question, deadline)::bool LOOP
-			IF clock_timestamp() >= deadline THEN
-				RAISE lock_not_available USING
-					MESSAGE = format('timed out waiting for region "%s" to apply earlier DDL', peer),
-					HINT = 'See why_not in quantadb_peers there.';
-			END IF;
-			PERFORM pg_sleep(0.02);
-		END LOOP;
-	END LOOP;
-	RETURN quantadb_mm.fence_peers('{}', ARRAY(SELECT name FROM unnest(tables)), deadline);
-END
-$$;
-COMMENT ON FUNCTION quantadb_mm.stop_other_writers IS 'fence whole tables in all other regions';
-
-CREATE FUNCTION quantadb_mm.is_unused(name text) RETURNS bool
-LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-	SELECT NOT EXISTS (SELECT FROM quantadb_mm.tables t WHERE t.name = $1
-		AND (pg_relation_size(relation) > 0 OR EXISTS (SELECT FROM quantadb_mm.versions WHERE table_id = t.id)))
-$$;
-COMMENT ON FUNCTION quantadb_mm.is_unused IS 'whether this region has never had a row of a shared table';
-
-CREATE FUNCTION @extschema@.quantadb_change_kind(
-	relation regclass, kind text, by text DEFAULT NULL, counters text[] DEFAULT '{}',
-	delete_wins bool DEFAULT false, timeout interval DEFAULT '1 min') RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers = off AS $$
-DECLARE
-	options jsonb := jsonb_build_object('kind', lower(trim(kind)), 'by', by, 'counters', counters,
-		'delete_wins', delete_wins);
-	tables quantadb_mm.tables[] := ARRAY(SELECT s FROM quantadb_mm.tables s
-		WHERE s.relation IN (SELECT quantadb_mm.leaves($1)) ORDER BY id);
-	t quantadb_mm.tables;
-	token uuid;
-BEGIN
-	PERFORM quantadb_mm.check_coordinator('change the kind of a table', timeout);
-	IF tables = '{}' THEN
-		RAISE undefined_object USING MESSAGE = format('table %s is not shared', coalesce(relation::text, 'null')),
-			HINT = 'The view quantadb_shared_tables lists the shared tables.';
-	ELSIF EXISTS (SELECT FROM unnest(tables) s
-		WHERE quantadb_mm.replicated_schema(s.relation) = quantadb_mm.replicated_schema($1) IS NOT TRUE) THEN
-		RAISE object_not_in_prerequisite_state USING
-			MESSAGE = format('the DDL of table %s is not replicated', relation),
-			HINT = 'Call quantadb_share_schema() with ddl => true, or unshare the table in all regions and share it again.';
-	END IF;
-	PERFORM quantadb_mm.check_origin(quantadb_mm.replicated_schema(relation), false);
-	tables := ARRAY(SELECT s FROM unnest(tables) s
-		WHERE s.sharing <> (quantadb_mm.define(s.relation, options || jsonb_build_object('since', s.since))).sharing);
-	PERFORM quantadb_mm.check_table(quantadb_mm.define(s.relation, options), 'share', false) FROM unnest(tables) s;
-	IF EXISTS (SELECT FROM unnest(tables) s WHERE s.kind <> 'home') THEN
-		token := quantadb_mm.stop_other_writers(quantadb_mm.replicated_schema(relation), tables,
-			clock_timestamp() + timeout);
-		PERFORM @extschema@.quantadb_wait_for_peers(timeout);
-	END IF;
-	PERFORM quantadb_mm.check_origin(quantadb_mm.replicated_schema(relation));
-	FOREACH t IN ARRAY tables LOOP
-		IF t.kind <> 'home' THEN
-			t := quantadb_mm.log_kind(t, '{"kind": "home"}');
-		ELSIF NOT quantadb_mm.may_write(quantadb_mm.home_of(t.name)) THEN
-			RAISE object_not_in_prerequisite_state USING
-				MESSAGE = format('this region is not the home of table %s', t.relation),
-				HINT = 'Call quantadb_move_home() first.';
-		END IF;
-		PERFORM quantadb_mm.log_kind(t, options) WHERE options ->> 'kind' <> 'home';
-	END LOOP;
-	PERFORM quantadb_mm.check_table(s, 'share') FROM quantadb_mm.tables s
-	WHERE id IN (SELECT id FROM unnest(tables)) OR s.relation IN (
-		SELECT parent FROM quantadb_mm.links WHERE child IN (SELECT quantadb_mm.leaves($1)));
-	PERFORM quantadb_mm.unfence_peers(token) WHERE token IS NOT NULL;
-END
-$$;
-COMMENT ON FUNCTION @extschema@.quantadb_change_kind IS
-	'give a table another kind in all regions, without losing a write';
+COMMENT ON FUNCTION quantadb_mm.apply_kind IS 'apply an entry for one table, such as a new partition';

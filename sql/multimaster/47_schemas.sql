@@ -43,6 +43,12 @@ BEGIN
 			'cannot share schema "%s": a peer shares table %s, which does not exist here', $1, missing),
 			HINT = 'Copy the schema with pg_dump --schema-only first.';
 	END IF;
+	IF CASE WHEN (quantadb_mm.home_of(key)).name IS NULL THEN latest -> 'migrating' = 'true'
+		ELSE NOT $3 AND EXISTS (SELECT FROM quantadb_mm.schemas WHERE name = $1 AND migration IS NOT NULL) END THEN
+		RAISE object_not_in_prerequisite_state USING
+			MESSAGE = format('cannot share schema "%s" in this way while a migration of it is open', $1),
+			HINT = 'Call quantadb_end_migration() in the home of the schema first.';
+	END IF;
 	INSERT INTO quantadb_mm.schemas (name, ddl, only_home, position, last)
 	VALUES ($1, $3, $4, coalesce((latest ->> 'position')::bigint, 0), (latest ->> 'last')::uuid)
 	ON CONFLICT (name) DO UPDATE SET ddl = $3, only_home = $4;
@@ -137,12 +143,16 @@ BEGIN
 		END IF;
 	END LOOP;
 	IF dry_run THEN
-		PERFORM quantadb_mm.preview_schema(schema, wanted);
+		PERFORM quantadb_mm.preview_schema(schema, wanted, exclude);
 	ELSE
 		-- Replicated DDL asks no peer, so the sequences of new tables need the number beforehand.
 		PERFORM quantadb_mm.agree_on_number(NULL, NULL) WHERE peers <> '{}' AND quantadb_mm.current_number() IS NULL;
+		INSERT INTO quantadb_mm.local_sequences SELECT seqrelid FROM pg_sequence WHERE seqrelid = ANY (exclude::oid[])
+		ON CONFLICT DO NOTHING;
 		PERFORM quantadb_mm.share_tables(wanted, peers);
 		PERFORM quantadb_mm.enter_schema(name, home, coalesce(ddl, known.ddl, false), only_home, peers);
+		PERFORM quantadb_mm.release_sequences(exclude::oid[]);
+		PERFORM quantadb_mm.arrange_schema_sequences(name, peers) WHERE known.migration IS NULL;
 		PERFORM quantadb_mm.compare_objects(name, home) WHERE ddl AND known.ddl IS NOT TRUE AND peers -> home ? 'homes';
 	END IF;
 END
@@ -168,7 +178,8 @@ CREATE FUNCTION @extschema@.quantadb_unshare_schema(schema regnamespace, forget 
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	shared text := quantadb_mm.shared_schema(schema);
-	sequences oid[] := ARRAY(SELECT sequence FROM quantadb_mm.tables_in(schema) t, quantadb_mm.sequences_of(t));
+	sequences oid[] := ARRAY(SELECT sequence FROM quantadb_mm.tables_in(schema) t, quantadb_mm.sequences_of(t)
+		UNION SELECT quantadb_mm.sequences_in(schema));
 	r oid;
 BEGIN
 	DELETE FROM quantadb_mm.homes WHERE name = quantadb_mm.schema_key(shared);
@@ -179,6 +190,7 @@ BEGIN
 		PERFORM @extschema@.quantadb_unshare(r::regclass, forget) FROM quantadb_mm.tables WHERE relation = r;
 	END LOOP;
 	PERFORM quantadb_mm.release_sequences(sequences);
+	DELETE FROM quantadb_mm.local_sequences WHERE relation = ANY (sequences);
 END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_unshare_schema IS 'stop sharing a schema and its tables in this region';
@@ -193,14 +205,13 @@ $$;
 COMMENT ON FUNCTION @extschema@.quantadb_move_schema_home IS
 	'make this region the home of a schema''s DDL, and of all its home tables';
 
--- New tables get their kind at the commit, because a migration adds their constraints one by one.
-CREATE FUNCTION quantadb_mm.note_new(relation oid, options jsonb DEFAULT NULL) RETURNS void
+-- New tables get their kind at the commit, because a transaction adds their constraints one by one.
+CREATE FUNCTION quantadb_mm.note_new(relation oid) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	INSERT INTO quantadb_mm.pending (what, relation, data) VALUES ('new', $1, $2);
+	INSERT INTO quantadb_mm.pending (what, relation) VALUES ('new', $1);
 	SELECT quantadb_mm.finish_at_commit();
 $$;
-COMMENT ON FUNCTION quantadb_mm.note_new IS
-	'have the commit choose the kind of a table, or restore these options if it can';
+COMMENT ON FUNCTION quantadb_mm.note_new IS 'have the commit choose the kind of a table, or the range of a sequence';
 
 CREATE FUNCTION quantadb_mm.settle_new_tables() RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -211,7 +222,8 @@ DECLARE
 	wanted jsonb;
 BEGIN
 	FOR s IN
-		SELECT a.ddl, a.only_home, a.home, array_agg(DISTINCT c.oid) AS relations
+		SELECT a.name, a.ddl, a.only_home, a.home,
+			coalesce(array_agg(DISTINCT c.oid) FILTER (WHERE relkind = 'r'), '{}') AS relations
 		FROM quantadb_mm.pending p JOIN pg_class c ON c.oid = p.relation JOIN pg_namespace n ON n.oid = c.relnamespace
 			JOIN quantadb_mm.active_schemas a ON a.name = n.nspname LEFT JOIN quantadb_mm.tables t ON t.relation = c.oid
 		WHERE p.what = 'new' AND CASE WHEN a.ddl THEN t.kind = 'home' ELSE t.id IS NULL END GROUP BY a.name, 1, 2, 3
@@ -228,18 +240,21 @@ BEGIN
 
 			-- See qdb_shared_table_named() for the lock.
 			LOCK quantadb_mm.tables IN EXCLUSIVE MODE;
-			PERFORM quantadb_mm.log_kind(t, coalesce((SELECT data FROM quantadb_mm.pending
-				WHERE what = 'new' AND relation = t.relation AND data IS NOT NULL LIMIT 1), options))
+			PERFORM quantadb_mm.apply_kind(
+				quantadb_mm.append(s.name, jsonb_build_object('table', t.name, 'options', options)))
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.shared_options() - s.relations::text[], s.only_home, s.home)
 				JOIN quantadb_mm.tables t ON t.relation = plan.relation
 			WHERE options ->> 'kind' <> 'home' ORDER BY t.id;
-			PERFORM quantadb_mm.check_table(t, 'share') FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
+			PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.check_table_sequences(t, false)
+			FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
 		ELSE
 			peers := quantadb_mm.describe_peers();
 			SELECT jsonb_object_agg(relation, coalesce(options, jsonb_build_object('kind', 'home', 'home', s.home)))
 				INTO wanted
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.given_options(s.relations, peers), s.only_home, s.home);
 			PERFORM quantadb_mm.share_tables(wanted, peers);
+			PERFORM quantadb_mm.arrange_schema_sequences(s.name, peers) WHERE EXISTS (
+				SELECT FROM quantadb_mm.pending WHERE CASE what WHEN 'new' THEN quantadb_mm.is_loose(relation) END);
 		END IF;
 	END LOOP;
 END

@@ -30,9 +30,12 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET quote_al
 		'options', (SELECT coalesce(jsonb_object_agg(name, quantadb_mm.options_of(t)), '{}') FROM quantadb_mm.tables t),
 		'homes', (SELECT coalesce(jsonb_object_agg(h.name,
 			jsonb_build_object('region', region, 'term', term, 'may_write', quantadb_mm.may_write(h),
-			'filled', filled, 'copy_due', copy_due, 'position', position, 'last', last)), '{}')
+			'filled', filled, 'copy_due', copy_due, 'position', position, 'last', last, 'ddl', ddl,
+			'migrating', migration IS NOT NULL, 'strays', strays)), '{}')
 		FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name),
 		'received', quantadb_mm.received(),
+		'emptied', ARRAY(SELECT DISTINCT quantadb_mm.replicated_schema(relation) FROM quantadb_mm.emptied),
+		'ranges', (SELECT coalesce(jsonb_agg(r), '[]') FROM quantadb_mm.ranges r),
 		'slots', (SELECT coalesce(jsonb_object_agg(region, jsonb_build_object('name', slot_name, 'lost', lost,
 			'connected', connected, 'lag_bytes', greatest(pg_current_wal_flush_lsn() - confirmed_flush_lsn, 0))), '{}')
 			FROM quantadb_mm.slots))
@@ -259,7 +262,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	UPDATE quantadb_mm.tables t SET awaits = awaits || jsonb_build_object(s.key, peer)
 	FROM quantadb_mm.active_schemas s JOIN quantadb_mm.due_copies d ON d.name = s.key
 	WHERE (theirs -> 'homes' -> s.key ->> 'position')::bigint > s.position
-		AND s.name = quantadb_mm.replicated_schema(t.relation) AND (restored OR NOT theirs -> 'tables' ? t.name);
+		AND s.name = quantadb_mm.replicated_schema(t.relation);
 	SELECT quantadb_mm.adopt_terms(theirs, ARRAY(SELECT name FROM quantadb_mm.homes));
 $$;
 COMMENT ON FUNCTION quantadb_mm.rejoin_homes IS 'have the home tables and schemas catch up with a new subscription';
@@ -298,6 +301,7 @@ BEGIN
 	PERFORM quantadb_mm.await_family(t, peer, theirs) FROM quantadb_mm.tables t
 	WHERE theirs -> 'tables' ? name AND kind <> 'home' AND (restored OR quantadb_mm.lacks_own_writes(t, theirs));
 	PERFORM quantadb_mm.rejoin_homes(peer, now_theirs, restored);
+	PERFORM quantadb_mm.pass_ranges(now_theirs);
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.execute_with(
 		format('CREATE SUBSCRIPTION %I CONNECTION '''' PUBLICATION quantadb_changes '
@@ -419,6 +423,8 @@ CREATE FUNCTION @extschema@.quantadb_remove_peer(name text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	known quantadb_mm.peers;
+	awaited bool := EXISTS (SELECT FROM quantadb_mm.exchanges WHERE peer = name AND blocks_writes
+		UNION SELECT FROM quantadb_mm.peers p WHERE p.name = $1 AND place IS DISTINCT FROM quantadb_mm.place());
 BEGIN
 	PERFORM quantadb_mm.check_caller(name);
 	LOCK quantadb_mm.peers IN SHARE ROW EXCLUSIVE MODE;
@@ -444,7 +450,10 @@ BEGIN
 	DELETE FROM quantadb_mm.subscribers s WHERE s.name = quantadb_remove_peer.name;
 	PERFORM quantadb_mm.forget_pair(t, $1) FROM quantadb_mm.tables t;
 	DELETE FROM quantadb_mm.pairs WHERE peer = $1;
-	PERFORM quantadb_mm.remove_fences(token) FROM quantadb_mm.fences WHERE peer = $1;
+	PERFORM quantadb_mm.release_fences($1, awaited);
+
+	-- Its last writes may have reached only some regions.  A migration must wait until all have them.
+	PERFORM quantadb_mm.offer(NULL) WHERE EXISTS (SELECT FROM quantadb_mm.peers);
 END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_remove_peer(text) IS

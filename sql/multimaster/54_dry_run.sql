@@ -30,7 +30,7 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.preview_ranges IS 'say what ranges will mean for these sequences';
 
 -- "wanted" has the options of the tables that are not shared yet, by OID.
-CREATE FUNCTION quantadb_mm.preview_schema(schema oid, wanted jsonb) RETURNS void
+CREATE FUNCTION quantadb_mm.preview_schema(schema oid, wanted jsonb, exclude regclass[]) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
 	s record;
@@ -42,23 +42,29 @@ BEGIN
 		FROM jsonb_each(wanted), quantadb_mm.sequences_of(key::oid) u ORDER BY key::oid, u.column_name
 	LOOP
 		seen := seen || s.sequence;
-		CONTINUE WHEN s.kind IS NULL OR s.kind = 'owned';
+		CONTINUE WHEN s.kind IS NULL OR s.kind = 'owned' OR s.problem IS NOT NULL AND s.sequence = ANY (exclude);
 		IF s.problem IS NOT NULL THEN
-			RAISE WARNING 'column "%" of table % %, so two regions can get the same value',
+			RAISE WARNING 'column "%" of table % %, so that sequence must be changed or excluded',
 				s.column_name, s.relation, s.problem USING HINT = s.hint;
 		ELSIF s.sequence <> ALL (ranged) THEN
 			ranged := ranged || s.sequence::regclass;
 		END IF;
 	END LOOP;
+	FOR s IN SELECT q::regclass AS sequence, p.* FROM quantadb_mm.sequences_in(schema) q, quantadb_mm.sequence_problem(q) p
+		WHERE array_position(seen, q) IS NULL AND q <> ALL (exclude) AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q))
+			AND q NOT IN (SELECT relation FROM quantadb_mm.sequences UNION SELECT relation FROM quantadb_mm.local_sequences)
+			AND NOT EXISTS (SELECT FROM pg_depend
+				WHERE classid = 'pg_class'::regclass AND objid = q AND refobjid = ANY (exclude))
+		ORDER BY q
+	LOOP
+		IF s.problem IS NOT NULL THEN
+			RAISE WARNING 'the schema %, so % must be changed or excluded', s.problem, s.sequence USING HINT = s.hint;
+		ELSE
+			ranged := ranged || s.sequence;
+		END IF;
+	END LOOP;
 	PERFORM quantadb_mm.preview_ranges(ranged);
 
-	list := (SELECT string_agg(q::regclass::text, ', ' ORDER BY q) FROM quantadb_mm.sequences_in(schema) q
-		WHERE array_position(seen, q) IS NULL AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q)));
-	IF list IS NOT NULL THEN
-		RAISE WARNING 'these sequences get no range, because no default of a shared table names them: %', list USING
-			DETAIL = 'They move with the home of the schema. Another region would draw the same values as the home.',
-			HINT = 'Use them only in the home, or make nextval() the default of their column.';
-	END IF;
 	list := (SELECT string_agg(oid::regclass::text, ', ' ORDER BY oid) FROM pg_class
 		WHERE relnamespace = schema AND relkind = 'm');
 	IF list IS NOT NULL THEN

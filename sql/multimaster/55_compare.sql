@@ -139,6 +139,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		(SELECT count(*) FROM quantadb_mm.tables
 			WHERE EXISTS (SELECT FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place())
 				OR awaits <> '{}' OR id IN (SELECT table_id FROM quantadb_mm.exchanges WHERE blocks_writes)
+				OR relation IN (SELECT relation FROM quantadb_mm.emptied UNION SELECT t.relation
+					FROM quantadb_mm.active_schemas s, quantadb_mm.tables_of(s.name) t
+					WHERE migration IS NOT NULL AND home <> quantadb_mm.region_name())
 				OR name IN (SELECT name FROM quantadb_mm.homes h
 					WHERE doubtful AND filled OR region NOT IN (SELECT name FROM quantadb_mm.peers)
 						AND NOT quantadb_mm.may_write(h))),

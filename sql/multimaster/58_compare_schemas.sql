@@ -102,25 +102,21 @@ COMMENT ON FUNCTION quantadb_mm.check_same_schema IS 'refuse a move if its table
 CREATE FUNCTION quantadb_mm.check_schema_of(peer text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-	names text[] := ARRAY(SELECT name FROM quantadb_mm.homes WHERE region = peer);
-	positions jsonb;
 	differing text[];
 	failure text;
 BEGIN
 	BEGIN
-		positions := quantadb_mm.ask(peer, format('SELECT quantadb_mm.sequence_positions(%L)', names), 20000);
 		differing := ARRAY(SELECT object FROM quantadb_mm.schema_differences(peer, NULL, now()) WHERE NOT accepted);
 	EXCEPTION WHEN OTHERS THEN
 		-- A peer that is away, behind or too old is reported by other means.
 		failure := CASE WHEN left(SQLSTATE, 2) NOT IN ('08', '40', '55', '57') THEN SQLERRM END;
 	END;
-	PERFORM quantadb_mm.note_positions(names, positions);
 	INSERT INTO quantadb_mm.schema_checks AS c VALUES (peer, clock_timestamp(), differing, failure)
 	ON CONFLICT ON CONSTRAINT schema_checks_pkey DO UPDATE
 	SET tried_at = excluded.tried_at, differing = coalesce(excluded.differing, c.differing), failure = excluded.failure;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_schema_of IS 'compare the schemas with a peer, and note its sequences';
+COMMENT ON FUNCTION quantadb_mm.check_schema_of IS 'compare the schemas with a peer, and record the result';
 
 CREATE FUNCTION quantadb_mm.check_schemas_due(rest_seconds int) RETURNS bigint
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$

@@ -117,3 +117,19 @@ BEGIN
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.purge_due IS 'one step of the automatic purge; returns the number of keys purged';
+
+-- See leave_versions().  The recursion reads one entry of the index for each ID.
+CREATE FUNCTION quantadb_mm.drop_old_versions(max_versions int DEFAULT 200000) RETURNS bigint
+LANGUAGE sql SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+	WITH RECURSIVE ids (id) AS (
+		SELECT min(table_id) FROM quantadb_mm.versions
+		UNION ALL
+		SELECT (SELECT min(table_id) FROM quantadb_mm.versions WHERE table_id > id) FROM ids WHERE id IS NOT NULL),
+	dropped AS (
+		DELETE FROM quantadb_mm.versions WHERE ctid = ANY (ARRAY(
+			SELECT ctid FROM quantadb_mm.versions WHERE table_id = ANY (ARRAY(SELECT id FROM ids
+				EXCEPT SELECT id FROM quantadb_mm.tables EXCEPT SELECT table_id FROM quantadb_mm.former))
+			LIMIT max_versions)) RETURNING 1)
+	SELECT count(*) FROM dropped
+$$;
+COMMENT ON FUNCTION quantadb_mm.drop_old_versions IS 'delete some versions from before a migration; returns how many';

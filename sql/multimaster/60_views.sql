@@ -50,6 +50,10 @@ CREATE VIEW quantadb_mm.table_problems AS
 		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', shown) END)
 	) problems (rank, problem) WHERE problem IS NOT NULL
 	UNION ALL
+	SELECT home, key, 2, format('a migration of schema "%s" has been open since %s, so only the peer can write its '
+		'tables; end it there with quantadb_end_migration()', name, migration ->> 'time')
+	FROM quantadb_mm.active_schemas WHERE migration IS NOT NULL
+	UNION ALL
 	SELECT region, name, CASE WHEN failure IS NULL THEN 7 ELSE 1 END,
 		concat_ws(': ', format('%s is being fetched from the peer', name), failure)
 	FROM quantadb_mm.due_copies
@@ -131,6 +135,7 @@ FROM quantadb_mm.tables LEFT JOIN quantadb_mm.homes h USING (name);
 COMMENT ON VIEW @extschema@.quantadb_shared_tables IS 'tables that are replicated among the regions';
 
 CREATE VIEW @extschema@.quantadb_shared_schemas AS
-SELECT name AS schema_name, home, ddl, CASE WHEN only_home THEN 'home' END AS kind, position AS commands
+SELECT name AS schema_name, home, ddl, CASE WHEN only_home THEN 'home' END AS kind, position AS commands,
+	(migration ->> 'time')::timestamptz AS migrating_since
 FROM quantadb_mm.active_schemas;
 COMMENT ON VIEW @extschema@.quantadb_shared_schemas IS 'schemas whose new tables are shared as they are created';

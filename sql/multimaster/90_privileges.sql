@@ -21,9 +21,7 @@ DECLARE
 		'quantadb_mm.end_copy',
 		'quantadb_mm.fill_marks',
 		'quantadb_mm.hand_over',
-		'quantadb_mm.has_applied',
 		'quantadb_mm.has_fences',
-		'quantadb_mm.is_unused',
 		'quantadb_mm.log_entry',
 		'quantadb_mm.mark',
 		'quantadb_mm.objects_in',
@@ -34,7 +32,6 @@ DECLARE
 		'quantadb_mm.remove_fences',
 		'quantadb_mm.repeat_unfence',
 		'quantadb_mm.resubscribe',
-		'quantadb_mm.sequence_positions',
 		'quantadb_mm.set_fences',
 		'quantadb_mm.unfinished'
 	];

@@ -39,6 +39,7 @@ static QdbStatement home_message_call = {
 	"SELECT quantadb_mm.receive_home_message($1, $2, $3, $4, $5)",
 	5, (const Oid[]) {TEXTOID, CHAROID, TEXTOID, TEXTOID, JSONBOID}
 };
+static QdbStatement arrived_call = {"SELECT quantadb_mm.check_arrived($1)", 1, (const Oid[]) {TEXTOID}};
 
 static void
 report_table(void *table)
@@ -68,7 +69,6 @@ apply_row(QdbBatch *batch, QdbSharedTable *table, const char *origin, QdbMergeSt
 	}
 	change.maybe_purged = change.copy && batch->maybe_purged;
 
-	qdb_note_arrival(table->relid);
 	error_context_stack = &context;
 	qdb_become_owner(table, &saved);
 	qdb_merge_change(table, &change);
@@ -93,20 +93,34 @@ since_of(const char *sharing)
 	return since != NULL ? since : "";
 }
 
+/* NULL for a message from before or after replicated DDL has created the table again, or changed its kind. */
+static QdbSharedTable *
+named_table(const QdbBatch *batch)
+{
+	QdbSharedTable *table = qdb_shared_table_named(qdb_message_text(batch, QDB_CHANGE_TABLE));
+	const char *since = since_of(qdb_message_text(batch, QDB_CHANGE_SHARING));
+
+	return table != NULL && strcmp(since, since_of(table->sharing)) == 0 ? table : NULL;
+}
+
 /*
- * The table that the current message is about; NULL if we ignore the message.
- *
- * That includes a message from before or after replicated DDL has created the table
- * again or changed its kind.  Both request a copy, and so does sharing a table.
+ * The table that the current message is about; NULL if we ignore the message.  One that
+ * is ahead of our log fails, and is held.  Descriptions are repeated, and the queue of
+ * home tables has its own order.  Sharing a table requests a copy.
  */
 static QdbSharedTable *
 addressed_table(const QdbBatch *batch)
 {
-	QdbSharedTable *table = qdb_shared_table_named(qdb_message_text(batch, QDB_CHANGE_TABLE));
+	QdbSharedTable *table = named_table(batch);
 
+	if (table == NULL && !qdb_is_home_message(batch) && qdb_message_kind(batch) != QDB_CHANGE_KIND_DESCRIPTION &&
+		qdb_has_migrations())
+	{
+		qdb_run_internal(&arrived_call, &batch->slot->tts_values[QDB_CHANGE_SHARING], NULL);
+		table = named_table(batch); /* the entry may just have been applied */
+	}
 	if (table == NULL ||
-		!is_for_us(table, qdb_message_text(batch, QDB_CHANGE_ORIGIN), qdb_message_text(batch, QDB_CHANGE_TARGET)) ||
-		strcmp(since_of(qdb_message_text(batch, QDB_CHANGE_SHARING)), since_of(table->sharing)) != 0)
+		!is_for_us(table, qdb_message_text(batch, QDB_CHANGE_ORIGIN), qdb_message_text(batch, QDB_CHANGE_TARGET)))
 		return NULL;
 	return table;
 }
@@ -201,10 +215,7 @@ apply_home_message(QdbBatch *batch)
 						 (bool[]) {false, false, false, false, batch->slot->tts_isnull[QDB_CHANGE_DATA]});
 	}
 	else if ((table = addressed_table(batch)) != NULL)
-	{
-		qdb_note_arrival(table->relid);
 		qdb_apply_home_change(batch, table);
-	}
 }
 
 /*

@@ -18,6 +18,7 @@
 PG_FUNCTION_INFO_V1(qdb_sql_finish_at_commit);
 PG_FUNCTION_INFO_V1(qdb_sql_wake_peer_worker);
 PG_FUNCTION_INFO_V1(qdb_sql_await_writers);
+PG_FUNCTION_INFO_V1(qdb_sql_has_arrivals);
 
 static QdbStatement finish_call = {"SELECT quantadb_mm.finish_transaction()"};
 
@@ -86,4 +87,11 @@ qdb_sql_await_writers(PG_FUNCTION_ARGS)
 	SET_LOCKTAG_RELATION(tag, MyDatabaseId, PG_GETARG_OID(0));
 	WaitForLockers(tag, ShareLock, false);
 	PG_RETURN_VOID();
+}
+
+/* The released scripts name this symbol.  Its callers are refused earlier; see require_migrations() in ddl.c. */
+Datum
+qdb_sql_has_arrivals(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_BOOL(true);
 }

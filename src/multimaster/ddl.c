@@ -19,6 +19,7 @@
 #include "catalog/pg_type.h"
 #include "commands/event_trigger.h"
 #include "commands/extension.h"
+#include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "parser/parser.h"
@@ -48,8 +49,7 @@ typedef struct Command
 	MemoryContext context;		/* lasts as long as the command */
 	const char *source;
 	const PlannedStmt *plan;	/* a ROLLBACK, also in a procedure, can free it */
-	NodeTag		kind;
-	bool		in_block;		/* its transaction can have further commands */
+	bool		harmless;		/* it needs no migration */
 	bool		idle;			/* it changes nothing, so it stays local */
 	bool		ended;			/* our event triggers have seen its result */
 	StringInfo	description;	/* the start of a JSON object, or NULL */
@@ -67,6 +67,10 @@ static QdbStatement begin_call = {
 	"SELECT quantadb_mm.begin_command($1, $2, $3)", 3, (const Oid[]) {OIDOID, BOOLOID, BOOLOID}
 };
 static QdbStatement explain_call = {"SELECT quantadb_mm.check_explain($1)", 1, (const Oid[]) {OIDOID}};
+static QdbStatement reassign_call = {"SELECT quantadb_mm.warn_of_local_command('REASSIGN OWNED')"};
+static QdbStatement replicated_query = {
+	"SELECT FROM quantadb_mm.active_schemas WHERE ddl AND name OPERATOR(pg_catalog.=) $1", 1, (const Oid[]) {TEXTOID}
+};
 
 static ProcessUtility_hook_type next_utility = NULL;
 static planner_hook_type next_planner = NULL;
@@ -88,22 +92,20 @@ static void
 process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, ProcessUtilityContext context,
 				ParamListInfo params, QueryEnvironment *environment, DestReceiver *dest, QueryCompletion *completion)
 {
-	Command		command = {
-		CurrentMemoryContext, source, plan, nodeTag(plan->utilityStmt),
-		context != PROCESS_UTILITY_TOPLEVEL || IsTransactionBlock()
-	};
+	Command		command = {CurrentMemoryContext, source, plan};
 	Command    *outer = current;
 	void	   *enums = replayed != NULL ? qdb_before_enum_command(plan->utilityStmt) : NULL;
 
 	check_explain(qdb_explained_relation(plan->utilityStmt));
-	if (context == PROCESS_UTILITY_TOPLEVEL && qdb_replicate_ddl)
-		qdb_prepare_utility(plan->utilityStmt);
+	if (IsA(plan->utilityStmt, CopyStmt))
+		qdb_refuse_emptied_copy((const CopyStmt *) plan->utilityStmt);
+	else if (IsA(plan->utilityStmt, ReassignOwnedStmt) && qdb_replicate_ddl && qdb_has_multimaster())
+		qdb_call_internal(&reassign_call, NULL, NULL);
 	if (context != PROCESS_UTILITY_SUBCOMMAND)
 		current = &command;
 	PG_TRY();
 	{
 		next_utility(plan, source, read_only_tree, context, params, environment, dest, completion);
-		qdb_note_utility(command.kind);
 		if (replayed != NULL)
 		{
 			CommandCounterIncrement();
@@ -117,13 +119,6 @@ process_utility(PlannedStmt *plan, const char *source, bool read_only_tree, Proc
 	PG_END_TRY();
 }
 
-/* Other commands, such as EXPLAIN, run a plan with a snapshot that is older than the plan. */
-static bool
-takes_new_snapshots(NodeTag kind)
-{
-	return kind == T_DoStmt || kind == T_CallStmt || kind == T_ExecuteStmt;
-}
-
 static PlannedStmt *
 plan_query(QDB_PLANNER_PARAMS)
 {
@@ -131,8 +126,7 @@ plan_query(QDB_PLANNER_PARAMS)
 
 	qdb_replace_setval(query);
 	plan = next_planner(QDB_PLANNER_ARGS);
-	if (current == NULL || takes_new_snapshots(current->kind))
-		qdb_stop_sources(query, plan);
+	qdb_refuse_emptied(plan->relationOids);
 	return plan;
 }
 
@@ -244,11 +238,10 @@ describe_command(const QdbDdlTraits *traits)
 	appendStringInfoChar(object, '}');
 	append_flag(object, "computes", traits->computes);
 	append_flag(object, "converts_alike", traits->converts_alike);
-	append_flag(object, "renames", traits->renames);
+	append_flag(object, "harmless", traits->harmless);
 	append_flag(object, "regional", traits->regional);
 	append_flag(object, "restricts_domain", traits->restricts_domain);
 	append_flag(object, "names_time", traits->names_time);
-	append_flag(object, "skips_validation", traits->skips_validation);
 	append_flag(object, "copies_temporary", traits->copies_temporary);
 	append_field(object, "role", GetUserNameFromId(GetUserId(), false));
 	append_field(object, "text", current->plan->stmt_len > 0 ? pnstrdup(start, current->plan->stmt_len) : start);
@@ -266,19 +259,48 @@ begin_command(const RangeVar *relation, const QdbDdlTraits *traits)
 		qdb_call_internal(&begin_call, values, NULL);
 }
 
+static bool
+is_replicated(const char *schema)
+{
+	return schema != NULL && qdb_has_multimaster() &&
+		qdb_call_internal(&replicated_query, (Datum[]) {CStringGetTextDatum(schema)}, NULL) > 0;
+}
+
+/* The command would raise the same error for another role. */
+static bool
+owns_replicated(const RangeVar *relation)
+{
+	Oid			relid = RangeVarGetRelid(relation, NoLock, true);
+
+	if (!is_replicated(get_namespace_name(get_rel_namespace(relid))))
+		return false;
+	RangeVarCallbackOwnsRelation(relation, relid, InvalidOid, NULL);
+	return true;
+}
+
+/* Nothing would stop the other regions' writes. */
+static void
+require_migrations(const char *schema)
+{
+	if (qdb_replicate_ddl && replayed == NULL && !current->harmless && !current->idle && !qdb_has_migrations() &&
+		!creating_extension && is_replicated(schema))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot change shared schema \"%s\" outside a migration", schema),
+				 errhint("Run ALTER EXTENSION quantadb_multimaster UPDATE in all regions, "
+						 "and then call quantadb_begin_migration().")));
+}
+
 /* A command that will be skipped is allowed in every region. */
 static void
 prepare_command(const Node *statement, QdbDdlTraits *traits)
 {
-	if (IsA(statement, CreateStmt) && current->in_block &&
-		((const CreateStmt *) statement)->relation->relpersistence == RELPERSISTENCE_PERMANENT)
-		qdb_expect_copy();
+	current->harmless = traits->harmless;
 	current->idle = IsA(statement, AlterTableStmt) && qdb_alters_nothing((const AlterTableStmt *) statement);
 	if (current->idle || (IsA(statement, IndexStmt) && qdb_index_exists((const IndexStmt *) statement)))
 		traits->relation = NULL;
-	else if (qdb_prepare_ddl(traits, current->in_block) && traits->converts)
+	else if (traits->converts && owns_replicated(traits->relation))
 		traits->converts_alike = qdb_converts_alike((const AlterTableStmt *) statement, current->source);
-	qdb_prepare_name(statement, traits);
 }
 
 /* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */
@@ -334,8 +356,13 @@ qdb_sql_current_command(PG_FUNCTION_ARGS)
 Datum
 qdb_sql_touch_schema(PG_FUNCTION_ARGS)
 {
+	const char *schema = text_to_cstring(PG_GETARG_TEXT_PP(0));
+
 	if (current != NULL)
-		touch_schema(text_to_cstring(PG_GETARG_TEXT_PP(0)));
+	{
+		require_migrations(schema);
+		touch_schema(schema);
+	}
 	PG_RETURN_VOID();
 }
 
@@ -368,9 +395,9 @@ entry_text(JsonbContainer *object, const char *name)
 	return pnstrdup(value->val.string.val, value->val.string.len);
 }
 
-/* The apply worker is inside a transaction, so nothing can run CONCURRENTLY. */
+/* The apply worker is inside a transaction, so nothing can run CONCURRENTLY.  Emptied tables fill no view. */
 static PlannedStmt *
-plan_command(const char *source)
+plan_command(const char *source, bool emptied)
 {
 	List	   *parsed = raw_parser(source, RAW_PARSE_DEFAULT);
 	Node	   *statement = list_length(parsed) == 1 ? linitial_node(RawStmt, parsed)->stmt : NULL;
@@ -381,6 +408,8 @@ plan_command(const char *source)
 		elog(ERROR, "expected one DDL command from the peer");
 	if (IsA(statement, IndexStmt))
 		((IndexStmt *) statement)->concurrent = false;
+	else if (IsA(statement, CreateTableAsStmt))
+		((CreateTableAsStmt *) statement)->into->skipData |= emptied;
 	else if (IsA(statement, DropStmt) && ((DropStmt *) statement)->removeType == OBJECT_INDEX)
 	{
 		/* What a failed CREATE INDEX CONCURRENTLY leaves exists only there. */
@@ -400,6 +429,7 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 	Jsonb	   *entry = PG_GETARG_JSONB_P(0);
 	JsonbContainer *values = entry_field(&entry->root, "settings", jbvBinary)->val.binary.data;
 	const char *source = entry_text(&entry->root, "text");
+	bool		emptied = getKeyJsonValueFromContainer(&entry->root, "emptied", strlen("emptied"), NULL) != NULL;
 	QdbSavedUser saved;
 	QdbSessionUser session;
 
@@ -414,7 +444,8 @@ qdb_sql_run_command(PG_FUNCTION_ARGS)
 		replayed = JsonbToCString(NULL, &entry->root, VARSIZE(entry));
 		CommandCounterIncrement();
 		PushActiveSnapshot(GetTransactionSnapshot());
-		ProcessUtility(plan_command(source), source, false, PROCESS_UTILITY_QUERY, NULL, NULL, None_Receiver, NULL);
+		ProcessUtility(plan_command(source, emptied), source, false, PROCESS_UTILITY_QUERY, NULL, NULL, None_Receiver,
+					   NULL);
 		PopActiveSnapshot();
 		CommandCounterIncrement();
 	}

@@ -15,23 +15,15 @@ typedef struct QdbDdlTraits
 {
 	RangeVar   *relation;		/* whose rows the command can restrict */
 	RangeVar   *attached;		/* another one */
-	RangeVar   *detached;		/* a partition of the first */
-	List	   *locked;			/* the relations that it is known to lock */
-	List	   *dropped_columns;	/* their names */
-	bool		restricts;		/* it may reject rows that were valid */
-	bool		destroys;		/* it drops a table or a column */
-	bool		narrows;		/* it concerns only the default partition of
-								 * the first locked relation */
+	bool		harmless;		/* it can neither destroy nor reject a write */
 	bool		concurrent;		/* it commits before it ends */
 	bool		detaches;
-	bool		renames;		/* a table, which ALTER INDEX can do too */
 	bool		converts;		/* it changes the type of a column */
 	bool		converts_alike; /* set by the caller; see ddl_values.c */
 	bool		computes;		/* it gives a column new values with USING */
 	bool		regional;		/* its effect depends on the region */
 	bool		restricts_domain;
 	bool		names_time;		/* the default of a new column has "now" */
-	bool		skips_validation;	/* it adds a foreign key as NOT VALID */
 	bool		copies_temporary;	/* it has LIKE with a temporary table */
 } QdbDdlTraits;
 
@@ -45,18 +37,13 @@ extern const RangeVar *qdb_explained_relation(const Node *statement);
 extern bool qdb_names_time(Node *raw_expression);
 extern bool qdb_converts_alike(const AlterTableStmt *statement, const char *source);
 
-/* ddl_start.c */
+/* ddl_skipped.c */
 extern bool qdb_index_exists(const IndexStmt *statement);
 extern bool qdb_alters_nothing(const AlterTableStmt *statement);
-extern bool qdb_prepare_ddl(const QdbDdlTraits *traits, bool in_block);
-extern void qdb_prepare_name(const Node *statement, const QdbDdlTraits *traits);
-extern void qdb_prepare_copy(const List *sources);
-extern void qdb_prepare_utility(const Node *statement);
 
-/* table_copy.c */
-extern void qdb_expect_copy(void);
-extern void qdb_note_utility(NodeTag kind);
-extern void qdb_stop_sources(const Query *query, const PlannedStmt *plan);
+/* emptied.c */
+extern void qdb_refuse_emptied(const List *relations);
+extern void qdb_refuse_emptied_copy(const CopyStmt *statement);
 
 /* set_value.c */
 extern void qdb_replace_setval(Query *query);

@@ -8,6 +8,7 @@
 #include "postgres.h"
 
 #include "catalog/namespace.h"
+#include "catalog/partition.h"
 #include "commands/defrem.h"
 #include "utils/lsyscache.h"
 
@@ -92,21 +93,9 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 		case AT_AddColumn:
 			traits->names_time |= default_names_time((ColumnDef *) action->def);
 			break;
-		case AT_DropColumn:
-			traits->destroys = true;
-			traits->dropped_columns = lappend(traits->dropped_columns, action->name);
-			break;
 		case AT_AlterColumnType:
-			traits->restricts = traits->converts = true;
+			traits->converts = true;
 			traits->computes |= !keeps_values(action);
-			break;
-		case AT_SetNotNull:
-			traits->restricts = true;
-			break;
-		case AT_AddConstraint:
-			traits->restricts = true;
-			traits->skips_validation |= ((Constraint *) action->def)->contype == CONSTR_FOREIGN &&
-				((Constraint *) action->def)->skip_validation;
 			break;
 		case AT_SetIdentity:
 			traits->regional |= restarts((List *) action->def);
@@ -116,15 +105,11 @@ examine_action(const AlterTableCmd *action, QdbDdlTraits *traits)
 			break;
 		case AT_AttachPartition:
 			traits->attached = partition->name;
-			traits->locked = lappend(traits->locked, partition->name);
-			traits->restricts = traits->narrows = true;
 			traits->regional = computes_bound(partition->bound);
 			break;
 		case AT_DetachPartition:
 		case AT_DetachPartitionFinalize:
-			traits->detached = partition->name;
 			traits->concurrent = traits->detaches = partition->concurrent;
-			traits->narrows = true;
 			break;
 		default:
 			/* Any other command on partitions could move rows. */
@@ -147,62 +132,54 @@ examine_creation(const CreateStmt *statement, QdbDdlTraits *traits)
 	}
 	if (statement->partbound == NULL)
 		return;
-	traits->relation = linitial(statement->inhRelations);
-	traits->locked = list_make1(traits->relation);
+	traits->relation = statement->if_not_exists ? NULL : linitial(statement->inhRelations);
 	traits->regional = computes_bound(statement->partbound);
-	traits->restricts = traits->narrows = true;
 }
 
-static void
-examine_drop(const DropStmt *statement, QdbDdlTraits *traits)
+/* A new partition narrows the default one. */
+static bool
+is_harmless_partition(const CreateStmt *statement)
 {
-	ObjectType	type = statement->removeType;
-	bool		of_table = type == OBJECT_TRIGGER || type == OBJECT_POLICY;
-	ListCell   *cell;
+	Oid			parent;
 
-	if (!of_table && type != OBJECT_TABLE && type != OBJECT_INDEX && type != OBJECT_VIEW && type != OBJECT_MATVIEW)
-		return;
-	foreach(cell, statement->objects)
-	{
-		List	   *name = list_copy(lfirst(cell));
-
-		traits->locked = lappend(traits->locked, makeRangeVarFromNameList(of_table ? list_delete_last(name) : name));
-	}
-	traits->destroys = type == OBJECT_TABLE;
-	traits->concurrent = statement->concurrent;
-	if (statement->concurrent)
-		traits->relation = linitial(traits->locked);
+	if (statement->partbound == NULL || statement->partbound->is_default)
+		return false;
+	parent = RangeVarGetRelid(linitial(statement->inhRelations), NoLock, true);
+	return !OidIsValid(get_default_partition_oid(parent));
 }
 
-static RangeVar *
-locked_relation(const Node *statement)
+/*
+ * The list is short on purpose.  Even a plain index rejects long values.  And a tool that
+ * could create a table or a column would copy into it, and be stopped only at the drop.
+ */
+static bool
+is_harmless(const Node *statement)
 {
+	const DropStmt *drop = (const DropStmt *) statement;
+
 	switch (nodeTag(statement))
 	{
-		case T_AlterTableStmt:
-			return ((const AlterTableStmt *) statement)->relation;
-		case T_IndexStmt:
-			return ((const IndexStmt *) statement)->relation;
-		case T_RenameStmt:
-			return ((const RenameStmt *) statement)->relation;
-		case T_CreateTrigStmt:
-			return ((const CreateTrigStmt *) statement)->relation;
+		case T_GrantStmt:
+		case T_AlterDefaultPrivilegesStmt:
+		case T_CommentStmt:
 		case T_CreatePolicyStmt:
-			return ((const CreatePolicyStmt *) statement)->table;
 		case T_AlterPolicyStmt:
-			return ((const AlterPolicyStmt *) statement)->table;
 		case T_ViewStmt:
-			return ((const ViewStmt *) statement)->view;
+			return true;
+		case T_DropStmt:
+			return drop->removeType == OBJECT_POLICY ||
+				(drop->removeType == OBJECT_VIEW && drop->behavior == DROP_RESTRICT);
+		case T_CreateStmt:
+			return is_harmless_partition((const CreateStmt *) statement);
 		default:
-			return NULL;
+			return false;
 	}
 }
 
 QdbDdlTraits
 qdb_examine_ddl(Node *statement)
 {
-	RangeVar   *locked = locked_relation(statement);
-	QdbDdlTraits traits = {.locked = locked != NULL ? list_make1(locked) : NIL};
+	QdbDdlTraits traits = {.harmless = is_harmless(statement)};
 	ListCell   *cell;
 
 	if (IsA(statement, AlterTableStmt))
@@ -217,18 +194,13 @@ qdb_examine_ddl(Node *statement)
 	{
 		traits.relation = ((IndexStmt *) statement)->relation;
 		traits.concurrent = ((IndexStmt *) statement)->concurrent;
-		traits.restricts = ((IndexStmt *) statement)->unique;
 	}
 	else if (IsA(statement, CreateStmt))
 		examine_creation((CreateStmt *) statement, &traits);
-	else if (IsA(statement, DropStmt))
-		examine_drop((DropStmt *) statement, &traits);
-	else if (IsA(statement, RenameStmt))
+	else if (IsA(statement, DropStmt) && ((DropStmt *) statement)->concurrent)
 	{
-		ObjectType	type = ((RenameStmt *) statement)->renameType;
-
-		traits.restricts = type == OBJECT_COLUMN;
-		traits.renames = type == OBJECT_TABLE || type == OBJECT_INDEX;
+		traits.relation = makeRangeVarFromNameList(linitial(((DropStmt *) statement)->objects));
+		traits.concurrent = true;
 	}
 	else if (IsA(statement, AlterSeqStmt))
 		traits.regional = restarts(((AlterSeqStmt *) statement)->options);

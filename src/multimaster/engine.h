@@ -198,6 +198,7 @@ extern void qdb_send_change(Oid changes_table, Datum *values, bool *nulls);
 /* shared_table.c */
 extern Oid	qdb_internal_relation(const char *name);
 extern bool qdb_has_multimaster(void);
+extern bool qdb_has_migrations(void);
 extern void qdb_require_supported_version(void);
 extern QdbSharedTable *qdb_shared_table(Oid relid);
 extern QdbSharedTable *qdb_shared_table_named(const char *name);

@@ -32,7 +32,7 @@ put_metrics(StringInfo out, const QdbStatus *status)
 	qdb_put_metric(out, "differing_objects", "gauge",
 				   "Objects of shared tables and schemas that differ from a peer's.", sum.differing_objects);
 	qdb_put_metric(out, "read_only_shared_tables", "gauge",
-				   "Shared tables that refuse writes until this region has caught up.", sum.read_only_tables);
+				   "Shared tables that refuse writes until this region has caught up, or a migration has ended.", sum.read_only_tables);
 	qdb_put_metric(out, "one_sided_tables", "gauge",
 				   "Shared tables that a peer has dropped or stopped sharing.", sum.one_sided_tables);
 	qdb_put_metric(out, "low_sequences", "gauge",
@@ -73,7 +73,7 @@ own_problems(QdbProblemList *list)
 		qdb_add_problem(list, QDB_PROBLEM_TABLE_UNSHARED, 0, NULL, "another region has stopped sharing a table");
 	if (sum.read_only_tables > 0)
 		qdb_add_problem(list, QDB_PROBLEM_SHARED_READ_ONLY, 0, NULL,
-						"shared tables refuse writes until this region has caught up");
+						"shared tables refuse writes until this region has caught up, or a migration has ended");
 	if (sum.low_sequences > 0)
 		qdb_add_problem(list, QDB_PROBLEM_SEQUENCE_LOW, 0, NULL, "a sequence of a shared table has few values left");
 }
@@ -85,25 +85,11 @@ install(void)
 	qdb_install_ddl_hook();
 }
 
-static void
-shmem_request(void)
-{
-	qdb_peer_stats_shmem_request();
-	qdb_arrivals_shmem_request();
-}
-
-static void
-shmem_startup(void)
-{
-	qdb_peer_stats_shmem_startup();
-	qdb_arrivals_shmem_startup();
-}
-
 const QdbFeature qdb_multimaster_feature = {
 	.define_settings = qdb_define_multimaster_settings,
 	.install = install,
-	.shmem_request = shmem_request,
-	.shmem_startup = shmem_startup,
+	.shmem_request = qdb_peer_stats_shmem_request,
+	.shmem_startup = qdb_peer_stats_shmem_startup,
 	.put_metrics = put_metrics,
 	.own_problems = own_problems,
 };

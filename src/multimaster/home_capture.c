@@ -33,7 +33,8 @@ refuse_write(const QdbSharedTable *table)
 				 errmsg("cannot write to table \"%s\": its home is region \"%s\"",
 						qdb_current_table_name(table), table->home.region),
 				 errdetail("This is region \"%s\".", table->region),
-				 errhint("Write to the table in its home region, or call quantadb_move_home() here.")));
+				 errhint("Write to the table in its home region, or call quantadb_move_home() here. "
+						 "While quantadb_shared_schemas shows a migration, wait for its end.")));
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot write to table \"%s\": its home, region \"%s\", can lack earlier writes",

@@ -36,6 +36,9 @@
 
 PGDLLEXPORT void qdb_peer_worker_main(Datum arg);
 
+/* As of the last transaction. */
+static bool has_migrations = false;
+
 static int
 interval_seconds(void)
 {
@@ -55,7 +58,6 @@ qdb_keep_peer_worker(void)
 
 	if (!qdb_claim_peer_visit(MyDatabaseId, interval_seconds() * SECOND_US))
 		return;
-	(void) qdb_highest_wall_time();
 	worker.arg = ObjectIdGetDatum(MyDatabaseId);
 	(void) qdb_start_worker(&worker);
 }
@@ -68,6 +70,7 @@ run(const char *query, int64 *results)
 	StartTransactionCommand();
 	if (!qdb_may_write() || !qdb_has_multimaster())
 		proc_exit(0);
+	has_migrations = qdb_has_migrations();
 	SPI_connect();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	pgstat_report_activity(STATE_RUNNING, query);
@@ -131,6 +134,8 @@ keep_up(void)
 		run(psprintf("SELECT quantadb_mm.check_schemas_due(%d)", qdb_compare_interval_s), &checked);
 	if (qdb_keep_deleted_s >= 0)
 		run(psprintf("SELECT quantadb_mm.purge_due(%d)", qdb_keep_deleted_s), &purged);
+	if (has_migrations)
+		run("SELECT quantadb_mm.drop_old_versions()", &purged);
 	return checked > 0;
 }
 

@@ -8,8 +8,6 @@
 #ifndef QDB_MULTIMASTER_PEERS_H
 #define QDB_MULTIMASTER_PEERS_H
 
-#include "datatype/timestamp.h"
-
 extern int	qdb_compare_rate;	/* rows per second; 0: no comparison */
 extern int	qdb_compare_interval_s;
 extern int	qdb_keep_deleted_s; /* -1: no automatic purge */
@@ -30,17 +28,6 @@ extern const char *qdb_cluster_history(void);
 /* In an apply worker: start the peer worker of this database if it is due. */
 extern void qdb_keep_peer_worker(void);
 extern void qdb_retry_held_soon(void);
-
-/* ---- arrivals.c: when a write of another region last became visible in each table ---- */
-
-extern void qdb_arrivals_shmem_request(void);
-extern void qdb_arrivals_shmem_startup(void);
-
-/* No transaction has begun later.  A step of the clock and its correction need a call between them to be noticed. */
-extern TimestampTz qdb_highest_wall_time(void);
-
-/* The current transaction applies a peer's write to this table. */
-extern void qdb_note_arrival(Oid relid);
 
 /* ---- peer_stats.c: the peer worker of each database, and what it reports to /metrics ---- */
 

@@ -19,7 +19,6 @@ int			qdb_keep_deleted_s = 86400;
 int			qdb_max_held_kb = 1024 * 1024;
 bool		qdb_replicate_ddl = true;
 static int	peer_timeout_ms = 20000;	/* only the SQL code reads it */
-static int	migration_window_s = 86400; /* the same */
 
 void
 qdb_define_multimaster_settings(void)
@@ -44,10 +43,6 @@ qdb_define_multimaster_settings(void)
 							"Sets the size of a peer's held changes at which its further changes wait in its WAL.",
 							NULL, &qdb_max_held_kb, 1024 * 1024, 1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_KB, NULL, NULL, NULL);
-	DefineCustomIntVariable("quantadb.migration_window",
-							"Sets how long a new table or column counts as a possible copy of one that is dropped.",
-							"0 makes a drop report no writes.", &migration_window_s, 86400, 0, 30 * 86400,
-							PGC_USERSET, GUC_UNIT_S, NULL, NULL, NULL);
 	DefineCustomBoolVariable("quantadb.replicate_ddl",
 							 "Sends DDL on shared schemas to the other regions.",
 							 NULL, &qdb_replicate_ddl, true, PGC_SUSET, 0, NULL, NULL, NULL);

@@ -81,16 +81,29 @@ qdb_internal_relation(const char *name)
 	return relid;
 }
 
-/* Version 0.5.0 has added this function.  pg_extension names a version already before its script has run. */
+/* pg_extension names a version already before its script has run. */
 static bool
-has_supported_version(void)
+has_function(const char *name, Oid argument)
 {
-	static const Oid types[] = {OIDOID, OIDARRAYOID, OIDARRAYOID, TEXTOID};
 	Oid			schema = get_namespace_oid(QDB_MM_SCHEMA, true);
 
 	return OidIsValid(schema) &&
-		SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum("prepare_command"),
-							  PointerGetDatum(buildoidvector(types, lengthof(types))), ObjectIdGetDatum(schema));
+		SearchSysCacheExists3(PROCNAMEARGSNSP, CStringGetDatum(name), PointerGetDatum(buildoidvector(&argument, 1)),
+							  ObjectIdGetDatum(schema));
+}
+
+/* Version 0.5.0 has added this function. */
+static bool
+has_supported_version(void)
+{
+	return has_function("is_own", XIDOID);
+}
+
+/* False until the extension has been updated from version 0.5.0. */
+bool
+qdb_has_migrations(void)
+{
+	return has_function("check_arrived", TEXTOID);
 }
 
 /* In a database without the extension, any role with CREATE could make a schema and functions with our names. */
