@@ -43,8 +43,8 @@ BEGIN
 			'cannot share schema "%s": a peer shares table %s, which does not exist here', $1, missing),
 			HINT = 'Copy the schema with pg_dump --schema-only first.';
 	END IF;
-	IF CASE WHEN (quantadb_mm.home_of(key)).name IS NULL THEN latest -> 'migrating' = 'true'
-		ELSE NOT $3 AND EXISTS (SELECT FROM quantadb_mm.schemas WHERE name = $1 AND migration IS NOT NULL) END THEN
+	IF (CASE WHEN (quantadb_mm.home_of(key)).name IS NULL THEN latest -> 'migrating' = 'true'
+		ELSE NOT $3 AND EXISTS (SELECT FROM quantadb_mm.schemas WHERE name = $1 AND migration IS NOT NULL) END) THEN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot share schema "%s" in this way while a migration of it is open', $1),
 			HINT = 'Call quantadb_end_migration() in the home of the schema first.';
