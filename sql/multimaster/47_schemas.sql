@@ -226,7 +226,7 @@ BEGIN
 			coalesce(array_agg(DISTINCT c.oid) FILTER (WHERE relkind = 'r'), '{}') AS relations
 		FROM quantadb_mm.pending p JOIN pg_class c ON c.oid = p.relation JOIN pg_namespace n ON n.oid = c.relnamespace
 			JOIN quantadb_mm.active_schemas a ON a.name = n.nspname LEFT JOIN quantadb_mm.tables t ON t.relation = c.oid
-		WHERE p.what = 'new' AND CASE WHEN a.ddl THEN t.kind = 'home' ELSE t.id IS NULL END GROUP BY a.name, 1, 2, 3
+		WHERE p.what = 'new' AND CASE WHEN a.ddl THEN t.kind = 'home' ELSE t.id IS NULL END GROUP BY 1, 2, 3, 4
 	LOOP
 		IF s.ddl THEN
 			-- Another home could delete a parent before it knows of the new table.

@@ -200,7 +200,7 @@ BEGIN
 	ELSIF NOT peers ? s.home AND s.home IN (SELECT name FROM quantadb_mm.peers) THEN
 		PERFORM quantadb_mm.postpone(s.key, 'that region cannot be reached', '5 s');
 	ELSIF EXISTS (SELECT FROM quantadb_mm.stops_of(schema)) AND (
-		EXISTS (SELECT FROM quantadb_mm.peers WHERE NOT peers ? name)
+		EXISTS (SELECT FROM quantadb_mm.peers p WHERE NOT peers ? p.name)
 		OR EXISTS (SELECT FROM quantadb_mm.held WHERE kind = 'l' AND table_name = s.key)) THEN
 		PERFORM quantadb_mm.postpone(s.key, 'a migration may have begun, and not all regions can be reached', '2 s');
 	ELSE
