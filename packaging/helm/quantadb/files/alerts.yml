@@ -239,8 +239,8 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: Shared tables of cluster {{ $labels.cluster }} refuse writes until it has caught up with the other regions
-          description: Check why_not in quantadb_peers, and call quantadb_resync_peer().
+          summary: Shared tables of cluster {{ $labels.cluster }} refuse writes
+          description: The region is catching up, or a migration is open. Check why_not in quantadb_peers.
           runbook: docs/runbook.md#quantadbsharedtablesreadonly
       - alert: QuantadbSequenceRunsOut
         expr: max by (cluster) (quantadb_problem{name="sequence_runs_out"} * on (job, instance) group_left (cluster) quantadb_info)
