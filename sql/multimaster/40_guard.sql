@@ -235,7 +235,8 @@ BEGIN
 			OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
 	LOOP
 		PERFORM quantadb_mm.check_declared(quantadb_mm.replicated_schema(t.relation))
-		WHERE t.named AND quantadb_mm.is_sending(t.relation);
+		WHERE t.named AND quantadb_mm.is_sending(t.relation) AND EXISTS (
+			SELECT FROM pg_event_trigger_ddl_commands() WHERE schema_name = quantadb_mm.replicated_schema(t.relation));
 		PERFORM quantadb_mm.review(t.id, t.named, tg_tag);
 	END LOOP;
 	PERFORM quantadb_mm.follow_sequences(affected);
@@ -284,7 +285,7 @@ BEGIN
 	LOOP
 		affected := affected || o.id;
 		PERFORM quantadb_mm.check_declared(quantadb_mm.replicated_schema(o.relation))
-		WHERE quantadb_mm.is_sending(o.relation);
+		WHERE o.object_type = 'table column' AND quantadb_mm.is_sending(o.relation);
 		IF o.name = ANY (CASE o.object_type WHEN 'trigger' THEN '{quantadb_capture, quantadb_no_truncate}'
 			WHEN 'table column' THEN o.needed END) THEN
 			RAISE dependent_objects_still_exist USING

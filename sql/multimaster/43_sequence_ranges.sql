@@ -190,7 +190,7 @@ DECLARE
 	known quantadb_mm.sequences := (SELECT s FROM quantadb_mm.sequences s WHERE relation = sequence);
 BEGIN
 	IF NOT quantadb_mm.needs_range(sequence) THEN
-		DELETE FROM quantadb_mm.sequences WHERE relation = sequence;
+		PERFORM quantadb_mm.release_sequences(ARRAY[sequence]);
 	-- A new type replaces a bound that was the limit of the old type.
 	ELSIF b.cycles OR NOT b.logged OR (b.number IS DISTINCT FROM quantadb_mm.current_number()
 		AND (b.type = known.type OR b.high < quantadb_mm.last_position(sequence))) THEN
@@ -217,6 +217,10 @@ BEGIN
 		RETURN;
 	END IF;
 	PERFORM quantadb_mm.review_sequence(relation) FROM quantadb_mm.sequences WHERE relation = ANY (affected);
+
+	-- A loose sequence can become the default of an owned table.
+	PERFORM quantadb_mm.release_sequences(ARRAY(SELECT sequence FROM quantadb_mm.sequences_of(relation)))
+	FROM quantadb_mm.tables WHERE relation = ANY (affected) AND kind = 'owned';
 	FOR s IN
 		SELECT DISTINCT c.sequence FROM (
 			SELECT id FROM quantadb_mm.tables WHERE relation = ANY (affected)

@@ -239,6 +239,7 @@ CREATE FUNCTION quantadb_mm.arrange_sequences(t quantadb_mm.tables, peers jsonb)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 BEGIN
 	IF t.kind = 'owned' THEN
+		PERFORM quantadb_mm.release_sequences(ARRAY(SELECT sequence FROM quantadb_mm.sequences_of(t.relation)));
 		RETURN;
 	END IF;
 	IF peers <> '{}' AND quantadb_mm.current_number() IS NULL THEN

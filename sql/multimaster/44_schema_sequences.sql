@@ -144,6 +144,7 @@ BEGIN
 		WHERE quantadb_mm.is_within_keys(s.seqrelid, quantadb_mm.drawn(s.seqrelid));
 		PERFORM quantadb_mm.place_sequence(s.seqrelid, (described -> 'limits' ->> s.seqrelid::regclass::text)::numeric);
 	END LOOP;
+	PERFORM quantadb_mm.announce_range(q) FROM quantadb_mm.loose_sequences(schema) q;
 END
 $$;
 COMMENT ON FUNCTION quantadb_mm.place_new_sequences IS 'give the sequences that a migration has created their ranges';

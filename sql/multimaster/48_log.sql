@@ -166,7 +166,9 @@ DECLARE
 	entry jsonb;
 	messages refcursor;
 BEGIN
-	peers := quantadb_mm.reachable_peers();
+	-- A restored database may be only a copy, until the user resynchronizes it.
+	peers := quantadb_mm.reachable_peers() -
+		ARRAY(SELECT name FROM quantadb_mm.peers WHERE place IS DISTINCT FROM quantadb_mm.place());
 	PERFORM quantadb_mm.adopt_terms(value, s.key || ARRAY(
 		SELECT name FROM quantadb_mm.tables_of(schema) JOIN quantadb_mm.homes USING (name) WHERE copy_due))
 	FROM jsonb_each(peers);
@@ -198,11 +200,12 @@ BEGIN
 		PERFORM quantadb_mm.postpone(s.key,
 			format('no peer has DDL command %s; set this region up again', s.position + 1), '10 s');
 	ELSIF NOT peers ? s.home AND s.home IN (SELECT name FROM quantadb_mm.peers) THEN
-		PERFORM quantadb_mm.postpone(s.key, 'that region cannot be reached', '5 s');
+		PERFORM quantadb_mm.postpone(s.key, 'that region cannot be reached, or needs quantadb_resync_peer()', '5 s');
 	ELSIF EXISTS (SELECT FROM quantadb_mm.stops_of(schema)) AND (
 		EXISTS (SELECT FROM quantadb_mm.peers p WHERE NOT peers ? p.name)
 		OR EXISTS (SELECT FROM quantadb_mm.held WHERE kind = 'l' AND table_name = s.key)) THEN
-		PERFORM quantadb_mm.postpone(s.key, 'a migration may have begun, and not all regions can be reached', '2 s');
+		PERFORM quantadb_mm.postpone(s.key,
+			'a migration may have begun; all peers must be reachable and resynchronized', '2 s');
 	ELSE
 		UPDATE quantadb_mm.homes SET copy_due = false, failure = NULL WHERE name = s.key AND xmin = state;
 		IF FOUND THEN

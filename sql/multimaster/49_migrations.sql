@@ -39,7 +39,8 @@ CREATE FUNCTION quantadb_mm.check_declared(schema text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	PERFORM quantadb_mm.check_origin(schema, false);
-	IF (quantadb_mm.command() -> 'harmless' = 'true') IS NOT TRUE AND NOT quantadb_mm.leads_migration(schema) THEN
+	IF NOT quantadb_mm.leads_migration(schema) AND ((quantadb_mm.command() -> 'harmless' = 'true') IS NOT TRUE
+		OR EXISTS (SELECT FROM quantadb_mm.schemas WHERE name = schema AND migration IS NOT NULL)) THEN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot change shared schema "%s" outside a migration', schema),
 			DETAIL = 'The command could destroy or reject what other regions are writing.',

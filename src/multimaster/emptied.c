@@ -64,9 +64,8 @@ qdb_refuse_emptied(const List *relations)
 	Oid			relid = OidIsValid(schema) ? get_relname_relid("emptied", schema) : InvalidOid;
 	Relation	emptied;
 
-	if (!OidIsValid(relid) || is_exempt())
+	if (!OidIsValid(relid) || is_exempt() || (emptied = try_relation_open(relid, AccessShareLock)) == NULL)
 		return;
-	emptied = relation_open(relid, AccessShareLock);
 	if (emptied->rd_rel->relkind == RELKIND_RELATION && RelationGetNumberOfBlocks(emptied) > 0 && qdb_has_multimaster())
 	{
 		refuse_listed(emptied, SnapshotSelf, relations);
