@@ -192,6 +192,15 @@ sub sql_all
 	return map { $self->sql($_, $query, %args) } $self->regions;
 }
 
+# Runs each further argument as one query in a declared migration.
+sub migrate
+{
+	my ($self, $region, $schema, @queries) = @_;
+	$self->sql($region, $_, timeout => 300)
+	  for "SELECT quantadb_begin_migration('$schema')", @queries, "SELECT quantadb_end_migration('$schema')";
+	return;
+}
+
 # A test that the query returns $want in every region.
 sub all_are
 {
