@@ -145,7 +145,7 @@ qdb_run_table_query(QdbTableQuery *query, PlannedStmt *plan, Snapshot snapshot)
 	}
 	run = CreateQueryDesc(plan, query->statement->sql, GetActiveSnapshot(), InvalidSnapshot, &receiver.base,
 						  query->parameters, NULL, 0);
-	ExecutorStart(run, 0);
+	qdb_start_own_query(run);
 	if (query->copies && run->estate->es_opened_result_relations != NIL)
 		admit_old_rows(run->estate);
 	qdb_run_executor(run);

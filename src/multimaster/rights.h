@@ -8,6 +8,8 @@
 #ifndef QDB_MULTIMASTER_RIGHTS_H
 #define QDB_MULTIMASTER_RIGHTS_H
 
+#include "executor/execdesc.h"
+
 #include "multimaster/engine.h"
 
 /* One execution of a statement on a user's table. */
@@ -38,6 +40,10 @@ extern char *qdb_table_value(Oid relid, const char *sql, Snapshot snapshot);
 extern void qdb_describe_rights(StringInfo object);
 extern QdbSessionUser qdb_adopt_rights(JsonbContainer *entry);
 extern void qdb_set_session_user(const QdbSessionUser *session);
+
+/* user_code.c */
+extern int	qdb_watch_user_code(void);
+extern void qdb_start_own_query(QueryDesc *query);
 
 /* fixed_settings.c */
 extern void qdb_use_fixed_settings(void);

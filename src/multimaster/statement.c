@@ -26,7 +26,7 @@ qdb_become_user(Oid user, QdbSavedUser *saved)
 {
 	GetUserIdAndSecContext(&saved->user, &saved->context);
 	SetUserIdAndSecContext(user, (saved->context & ~SECURITY_NOFORCE_RLS) | SECURITY_LOCAL_USERID_CHANGE |
-						   SECURITY_RESTRICTED_OPERATION);
+						   SECURITY_RESTRICTED_OPERATION | qdb_watch_user_code());
 	saved->guc_level = NewGUCNestLevel();
 }
 
