@@ -59,7 +59,10 @@ CREATE VIEW quantadb_mm.active_schemas AS
 COMMENT ON VIEW quantadb_mm.active_schemas IS 'the shared schemas, without those of a dump that is being restored';
 
 CREATE VIEW quantadb_mm.due_copies AS
-	SELECT h.name, h.region, s.name AS schema, h.retry_at, h.failure
+	SELECT h.name, h.region, s.name AS schema, h.retry_at,
+		CASE WHEN h.failure IS NULL THEN NULL
+			WHEN EXISTS (SELECT FROM quantadb_mm.tables WHERE row_security_active(relation))
+			THEN 'row security hides the error' ELSE h.failure END AS failure
 	FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name
 	WHERE h.copy_due AND (s.name IS NOT NULL OR h.region <> (SELECT region FROM quantadb_mm.local));
 COMMENT ON VIEW quantadb_mm.due_copies IS 'the home tables, and the logs of schemas, that the peer worker has to fetch';

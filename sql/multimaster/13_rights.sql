@@ -107,6 +107,24 @@ END
 $$;
 COMMENT ON FUNCTION quantadb_mm.check_rights IS 'refuse DDL through which a role would use the rights of QuantaDB';
 
+CREATE FUNCTION quantadb_mm.owns_table(role name, table_name text) RETURNS bool
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+	SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND rolsuper)
+		OR EXISTS (SELECT FROM quantadb_mm.tables t JOIN pg_class c ON c.oid = t.relation
+			WHERE t.name = $2 AND pg_has_role($1, relowner, 'USAGE'))
+$$;
+COMMENT ON FUNCTION quantadb_mm.owns_table IS 'whether a role is a superuser, or owns the shared table of this name';
+
+CREATE FUNCTION quantadb_mm.keep_conflict() RETURNS trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+	RAISE insufficient_privilege USING
+		MESSAGE = format('permission denied to %s a conflict of table %s', lower(TG_OP), OLD.table_name),
+		DETAIL = 'Only the owner of the table can delete its conflicts, and only a superuser can update them.';
+END
+$$;
+COMMENT ON FUNCTION quantadb_mm.keep_conflict IS 'refuse to change the only record of a lost write';
+
 -- Any role can run some commands, such as a GRANT without effect, and one that fails in a peer holds the schema's
 -- changes.  Only an owner can drop something, and may own nothing afterward.
 CREATE FUNCTION quantadb_mm.check_standing(tag text, role name, schema text) RETURNS void

@@ -1,14 +1,23 @@
 -- The views for users, and those that they are built on.
 
+-- A policy cannot judge a row that is no longer in its table, or not yet.  So a role sees all such rows or none.
+CREATE VIEW quantadb_mm.readable_tables AS
+SELECT t.name FROM quantadb_mm.tables t JOIN pg_class c ON c.oid = t.relation
+WHERE has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
+	AND NOT row_security_active(c.oid);
+COMMENT ON VIEW quantadb_mm.readable_tables IS 'the shared tables of which the current user can read every row';
+
 -- The table has the names of writers; see 15_writers.sql.
 -- The clock of a row that predates the sharing of its table is not a time.
-CREATE VIEW @extschema@.quantadb_conflicts AS
+CREATE VIEW @extschema@.quantadb_conflicts WITH (security_barrier) AS
 SELECT table_name, key::jsonb AS key,
 	pg_catalog.regexp_replace(lost_region, '#[0-9a-f]{8}$', '') AS lost_region,
 	CASE WHEN lost_at > '2000-01-02 00:00+00' THEN lost_at END AS lost_at, lost_row,
 	pg_catalog.regexp_replace(won_region, '#[0-9a-f]{8}$', '') AS won_region,
 	CASE WHEN won_at > '2000-01-02 00:00+00' THEN won_at END AS won_at, won_row, detected_at
-FROM quantadb_mm.conflicts;
+FROM quantadb_mm.conflicts
+WHERE (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)
+	OR table_name IN (SELECT name FROM quantadb_mm.readable_tables);
 COMMENT ON VIEW @extschema@.quantadb_conflicts IS 'writes to shared tables that lost against a concurrent write';
 
 -- This and peer_tables are views, so that a reader of quantadb_peers needs no further privilege.
@@ -46,7 +55,9 @@ CREATE VIEW quantadb_mm.table_problems AS
 		(5, (SELECT format('the %s of shared table %s is %s on the peer, and %s here', key, t.name,
 			p.facts ->> key, value)
 			FROM jsonb_each_text(d.facts) WHERE key ~ '^(name$|expression )' AND value <> p.facts ->> key LIMIT 1)),
-		(6, format('shared table %s could not be compared: ', shown) || p.failure),
+		(6, format('shared table %s could not be compared: ', shown)
+			|| CASE WHEN p.failure IS NULL OR NOT row_security_active(t.relation) THEN p.failure
+				ELSE 'row security hides the error' END),
 		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', shown) END)
 	) problems (rank, problem) WHERE problem IS NOT NULL
 	UNION ALL
@@ -78,13 +89,16 @@ CREATE VIEW quantadb_mm.peer_tables AS
 		(SELECT coalesce(sum(failures), 0)::bigint FROM quantadb_mm.holds WHERE peer = r.name) AS failures,
 		(SELECT count(*) FROM quantadb_mm.held WHERE peer = r.name AND kind IN ('w', 'h', 'x', 'l')) AS held_changes,
 		coalesce(present, h.subject) AS held_table, h.error AS held_error,
-		(SELECT h.data FROM quantadb_mm.tables
-			WHERE name = h.subject AND has_table_privilege(relation, 'SELECT')
-				AND NOT row_security_active(relation)) AS held_row,
+		(SELECT h.data FROM quantadb_mm.readable_tables WHERE name = h.subject) AS held_row,
 		p.differing_rows, p.compared_at
 	FROM (SELECT name FROM quantadb_mm.peers UNION SELECT peer FROM quantadb_mm.holds) r
-		LEFT JOIN LATERAL (SELECT * FROM quantadb_mm.holds WHERE peer = r.name
-			ORDER BY error IS NULL, since LIMIT 1) h ON true
+		-- An error can quote a value.  That of a command can come from any table.
+		LEFT JOIN LATERAL (
+			SELECT peer, subject, code, data, CASE WHEN NOT hidden THEN hint END AS hint,
+				CASE WHEN hidden AND error IS NOT NULL THEN 'row security hides the error' ELSE error END AS error
+			FROM quantadb_mm.holds o, LATERAL (SELECT EXISTS (SELECT FROM quantadb_mm.tables
+				WHERE (name = subject OR subject LIKE 'schema %') AND row_security_active(relation))) s (hidden)
+			WHERE peer = r.name ORDER BY o.error IS NULL, since LIMIT 1) h ON true
 		LEFT JOIN (SELECT name, (pg_identify_object('pg_class'::regclass, relation, 0)).identity COLLATE "default"
 			FROM quantadb_mm.tables) n (shared, present) ON shared = h.subject,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint,
@@ -122,7 +136,7 @@ COMMENT ON COLUMN @extschema@.quantadb_peers.why_not IS 'the most urgent problem
 COMMENT ON COLUMN @extschema@.quantadb_peers.held_changes IS 'changes of the peer that are held';
 COMMENT ON COLUMN @extschema@.quantadb_peers.held_table IS
 	'table of the held change that fails; the oldest if there are several';
-COMMENT ON COLUMN @extschema@.quantadb_peers.held_error IS 'error of that change';
+COMMENT ON COLUMN @extschema@.quantadb_peers.held_error IS 'error of that change, unless row security hides it';
 COMMENT ON COLUMN @extschema@.quantadb_peers.held_row IS 'row of that change, if the current user can read the table';
 COMMENT ON COLUMN @extschema@.quantadb_peers.differing_rows IS
 	'rows of this region that the peer was found to lack, or to have with other values';

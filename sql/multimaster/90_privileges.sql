@@ -58,8 +58,8 @@ BEGIN
 	LOOP
 		IF o.relname = ANY (views_for_monitors) THEN
 			EXECUTE format('GRANT SELECT ON %s TO pg_monitor', o.objid::regclass);
-		ELSIF o.proname = 'set_value' THEN
-			-- Default privileges can exclude PUBLIC, and every setval() would then fail.
+		ELSIF o.proname IN ('set_value', 'owns_table') THEN
+			-- Default privileges can exclude PUBLIC, and every setval() or deletion of a conflict would then fail.
 			EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', o.objid::regprocedure);
 		ELSIF o.proname <> ALL (for_everyone) THEN
 			EXECUTE format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', o.objid::regprocedure);

@@ -28,7 +28,7 @@ $c->sql(1, 'DROP SEQUENCE s; ALTER DEFAULT PRIVILEGES GRANT EXECUTE ON FUNCTIONS
 install('');
 my $fresh = facts($c, 'quantadb_multimaster');
 cmp_ok(scalar(@$fresh), '>', 800, 'the query finds the objects');
-is($c->sql(1, <<'SQL'), "quantadb_local_region\nset_value", 'only these functions are for everyone');
+is($c->sql(1, <<'SQL'), "owns_table\nquantadb_local_region\nset_value", 'only these functions are for everyone');
 SELECT DISTINCT proname
 FROM pg_proc p JOIN pg_depend ON (classid, objid) = (p.tableoid, p.oid) JOIN pg_extension e ON e.oid = refobjid
 WHERE extname = 'quantadb_multimaster' AND has_function_privilege('public', p.oid, 'EXECUTE') ORDER BY 1

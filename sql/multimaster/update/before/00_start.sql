@@ -19,8 +19,8 @@ DROP EVENT TRIGGER "!quantadb_drop_3";
 DROP EVENT TRIGGER "!quantadb_end_1";
 DROP EVENT TRIGGER "!quantadb_end_2";
 
--- Replacing a view locks it.  The workers and the peers read the views in another order, so we take all those locks
--- at once, and give them up before a deadlock is detected.  LOCK would also lock the tables of a view.
+-- Replacing a view or altering a table locks it.  The workers and the peers use them in another order, so we take all
+-- those locks at once, and give them up before a deadlock is detected.  A write to a shared table needs "changes" last.
 DO $$
 DECLARE
 	setting text := current_setting('lock_timeout');
@@ -36,6 +36,12 @@ BEGIN
 				WHERE relkind = 'v' AND deptype = 'e' AND extname = 'quantadb_multimaster'
 			LOOP
 				EXECUTE format('ALTER VIEW %s RESET (check_option)', relation);
+			END LOOP;
+			FOR relation IN
+				SELECT oid FROM pg_class WHERE relnamespace = 'quantadb_mm'::regnamespace AND relkind = 'r'
+				ORDER BY relname = 'changes', oid
+			LOOP
+				EXECUTE format('LOCK TABLE %s', relation);
 			END LOOP;
 			EXIT;
 		EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
