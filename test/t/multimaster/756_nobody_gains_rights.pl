@@ -117,6 +117,92 @@ like(run_as('analyst', q{CREATE FUNCTION public.quantadb_wait_for_peers(text) RE
 $p->refused('eu', q{SELECT quantadb_mm.query_table('app.salaries', 'SELECT count(*) FROM app.mine')},
 	qr/renamed concurrently/, 'a query as the owner reaches no other relation');
 
+# Every attempt but the last would get past a trigger, a foreign key or a rule, or would not be replicated.
+$p->sql_all(<<'SQL');
+CREATE SCHEMA books; GRANT USAGE, CREATE ON SCHEMA books TO analyst;
+CREATE TABLE books.accounts (id int PRIMARY KEY);
+CREATE TABLE books.entries (account int REFERENCES books.accounts);
+CREATE TABLE books.parts (account int) PARTITION BY LIST (account);
+CREATE TABLE books.part PARTITION OF books.parts (FOREIGN KEY (account) REFERENCES books.accounts) DEFAULT;
+CREATE TABLE books.plain (account int);
+CREATE VIEW books.ruled AS TABLE books.plain; CREATE RULE closed AS ON INSERT TO books.ruled DO INSTEAD NOTHING;
+CREATE TABLE books.shared (id int PRIMARY KEY); SELECT quantadb_share('books.shared', 'latest');
+CREATE FUNCTION books.book() RETURNS void LANGUAGE sql SECURITY DEFINER AS 'INSERT INTO books.entries VALUES (42)';
+GRANT INSERT, TRUNCATE ON ALL TABLES IN SCHEMA books TO analyst;
+SET ROLE analyst;
+CREATE FUNCTION books.try(via text) RETURNS bool LANGUAGE plpgsql AS $$
+DECLARE
+	attempt text;
+	results text := '';
+BEGIN
+	FOREACH attempt IN ARRAY ARRAY['INSERT INTO books.entries VALUES (42)', 'SELECT books.book()',
+		'WITH w AS (INSERT INTO books.entries VALUES (42)) SELECT', 'INSERT INTO books.parts VALUES (42)',
+		'INSERT INTO books.ruled VALUES (42)', 'INSERT INTO books.shared VALUES (42)', 'TRUNCATE books.entries',
+		'CREATE VIEW books.unseen AS SELECT', 'INSERT INTO books.plain VALUES (1)']
+	LOOP
+		EXIT WHEN quantadb_local_region() = 'eu';
+		BEGIN
+			EXECUTE attempt;
+			results := results || '+';
+		EXCEPTION WHEN OTHERS THEN
+			results := results || CASE WHEN SQLERRM ~ 'while a change of another region' THEN '-' ELSE '?' END;
+		END;
+	END LOOP;
+	RAISE LOG 'attempts via %: %', via, results;
+	RETURN true;
+END $$;
+ALTER FUNCTION books.try SET search_path = public;
+CREATE TABLE books.checked (via text PRIMARY KEY CHECK (books.try(via)), secret text);
+RESET ROLE;
+SELECT quantadb_share('books.checked', 'latest');
+SQL
+$p->converge;
+is(run_as('analyst', q{CREATE MATERIALIZED VIEW app.tried AS SELECT books.try('view')},
+		q{INSERT INTO books.checked VALUES ('row')}), '', "a role's function runs in a view and in a constraint");
+$p->converge;
+
+# The error of this change quotes its value.
+$p->sql_all(<<'SQL');
+ALTER TABLE books.checked ENABLE ROW LEVEL SECURITY; CREATE POLICY none ON books.checked USING (false);
+CREATE ROLE auditor LOGIN IN ROLE pg_read_all_data, pg_write_all_data, pg_monitor;
+GRANT ALL ON quantadb_conflicts TO analyst, guest; GRANT USAGE ON SCHEMA books TO guest;
+GRANT SELECT ON books.checked, books.shared TO guest;
+SQL
+$p->sql('us', 'ALTER TABLE books.checked ADD CONSTRAINT number CHECK (secret::int > 0)');
+$p->sql('eu', q{INSERT INTO books.checked VALUES ('retry', 'confidential')});
+$p->sql_becomes('us', q{SELECT held_error ~ 'confidential' FROM quantadb_peers}, 't', 'a change is held');
+$p->sql_all(q{SELECT quantadb_mm.store_conflict(
+	('books.checked', '{"via": "confidential"}', 'eu', now(), NULL, 'us', now(), NULL, now()))});
+$p->sql('eu', q{SELECT quantadb_mm.store_conflict(
+	('books.shared', '{}', 'eu', now(), NULL, 'us', now(), NULL, now()))});
+my $auditor = session('us', 'auditor');
+my $relations = $auditor->selectcol_arrayref(q{SELECT oid::regclass FROM pg_class WHERE relkind IN ('r', 'v')
+	AND (relnamespace = 'quantadb_mm'::regnamespace OR relname IN ('quantadb_conflicts', 'quantadb_peers'))});
+my @showing = grep {
+	eval { $auditor->selectrow_array("SELECT count(*) FROM $_ r WHERE r::text ~ 'confidential'") }
+	  // $@ !~ /permission denied/
+} @$relations;
+is("@showing", '', 'no table or view shows a row that row security hides');
+is($auditor->selectrow_array('SELECT held_error FROM quantadb_peers'), 'row security hides the error', 'nor an error');
+$auditor->disconnect;
+like(run_as('auditor', q{INSERT INTO quantadb_mm.changes VALUES ('eu', NULL, 'l', '', '')}), qr/row-level security/,
+	'pg_write_all_data cannot send a message');
+is(join(' ', @{ session('eu', $_->[0])->selectcol_arrayref('SELECT table_name FROM quantadb_conflicts') }), $_->[1],
+	"$_->[0] sees the conflicts of the tables that it can read entirely")
+  for [ guest => 'books.shared' ], [ analyst => 'books.checked' ];
+like(run_as('guest', $_), qr/permission denied to \w+ a conflict/, "a reader cannot $_")
+  for 'DELETE FROM quantadb_conflicts', 'UPDATE quantadb_conflicts SET lost_row = NULL';
+is(run_as('analyst', 'DELETE FROM quantadb_conflicts'), '', 'an owner can delete');
+is($p->sql('eu', 'SELECT table_name FROM quantadb_conflicts'), 'books.shared', 'the conflicts of its table');
+
+$p->sql('us', q{ALTER TABLE books.checked DROP CONSTRAINT number; SELECT quantadb_retry_changes('eu')});
+$p->converge;
+for my $via (qw(view row retry))
+{
+	my %seen = map { $_ => 1 } $p->cluster('us')->log_of(1) =~ /attempts via $via: (\S+)/g;
+	is(join(' ', keys %seen), '--------+', "$via: a function can write only a table without triggers and rules");
+}
+
 $p->sql('us', 'ALTER ROLE analyst SUPERUSER');
 run_as('analyst', 'CREATE TABLE app.later (id int PRIMARY KEY)');
 $p->sql_becomes('us', q{SELECT held_error ~ 'has the attribute "superuser" here' FROM quantadb_peers}, 't',
