@@ -183,6 +183,19 @@ $p->sql('eu', 'INSERT INTO renamed VALUES (5)');
 $p->converge;
 $p->all_are('SELECT count(*) FROM renamed', 7, 'indexes, a new name and VACUUM FULL do no harm');
 
+# ---- values that mean something else in another region ----
+
+$p->sql('eu', <<'SQL');
+CREATE DOMAIN picture AS oid; CREATE TYPE album AS (title text, pictures picture[]);
+CREATE TYPE xids AS RANGE (subtype = xid8);
+SQL
+refused("CREATE TABLE x (k int PRIMARY KEY, c $_); SELECT quantadb_share('x', 'latest')", 'mean something else')
+  for qw(oid picture album[] oidvector xids_multirange tid xid pg_snapshot);
+refused($_, 'mean something else')
+  for q{CREATE TABLE x (c oid); SELECT quantadb_share('x', 'home', home => 'eu')},
+  q{CREATE SCHEMA s CREATE TABLE x (c oid); SELECT quantadb_share_schema('s', home => 'eu')},
+  'ALTER TABLE renamed ADD c picture', 'ALTER TABLE items ADD c int; ALTER TABLE items ALTER c TYPE oid';
+
 # ---- dump and restore; the end of sharing ----
 
 my $c = $p->cluster('eu');

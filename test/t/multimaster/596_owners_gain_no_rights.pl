@@ -31,10 +31,17 @@ CREATE TABLE whole.parts (k int NOT NULL) PARTITION BY LIST ((k + app.who('parti
 CREATE TABLE whole.part PARTITION OF whole.parts (PRIMARY KEY (k)) FOR VALUES IN (1);
 RESET ROLE;
 SELECT quantadb_share('app.t', 'latest');
+CREATE TABLE files (id int PRIMARY KEY, content oid); SELECT quantadb_share('files', 'latest');
 SQL
 $p->sql_all(q{SELECT quantadb_share_schema('whole', home => 'eu', ddl => true)});
 $p->converge;
-$p->sql('eu', 'ALTER EXTENSION quantadb_multimaster UPDATE');
+like(($p->sql_try('eu', 'ALTER EXTENSION quantadb_multimaster UPDATE'))[2],
+	qr/WARNING: .*table public.files is unsafe: column "content"/, 'the update warns of a column with large objects');
+$p->sql_all('ALTER TABLE files ADD data bytea');
+$p->sql('eu', 'INSERT INTO files VALUES (1, 7)');
+$p->converge;
+$p->all_are('SELECT content FROM files', 7, 'its table can still be altered and written');
+$p->refused('eu', 'ALTER TABLE files ADD second oid', qr/column "second" has values of type oid/, 'but gets no other');
 
 sub session { return DBI->connect('dbi:Pg:' . $c->conninfo(1), undef, undef, { RaiseError => 1, PrintError => 0 }) }
 
