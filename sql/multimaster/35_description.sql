@@ -226,6 +226,7 @@ RETURNS TABLE (rank int, reason text, hint text)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
 	RETURN QUERY SELECT 1, * FROM quantadb_mm.table_obstacles(t);
+	RETURN QUERY SELECT 1, * FROM quantadb_mm.column_obstacles(t.relation);
 	IF t.kind = 'home' THEN
 		RETURN QUERY SELECT 2, 'its primary key would change', 'Call quantadb_unshare() in all regions first.'
 			WHERE t.key <> '{}' AND t.key <> quantadb_mm.home_key(t);
