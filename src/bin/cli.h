@@ -58,6 +58,7 @@ extern const QdbCliCommand qdb_cli_resume;
 extern const QdbCliCommand qdb_cli_config;
 extern const QdbCliCommand qdb_cli_restart;
 extern const QdbCliCommand qdb_cli_upgrade;
+extern const QdbCliCommand qdb_cli_migrate;
 extern const QdbCliCommand qdb_cli_report;
 
 /* ---- options.c ---- */
@@ -117,6 +118,12 @@ extern bool qdb_cli_is_connected_to(const char *port);
 
 /* From now on, a server that rejects the connection is passed over for the later hosts of the list. */
 extern void qdb_cli_accept_any_host(void);
+
+/* From now on, connect only to the primary, unless the connection string says otherwise. */
+extern void qdb_cli_require_primary(void);
+
+/* Statements name the objects of this extension instead of those of "quantadb".  Call this before the first one. */
+extern void qdb_cli_use_extension(const char *name);
 
 /* The next statement connects again, with the environment of that time. */
 extern void qdb_cli_disconnect(void);

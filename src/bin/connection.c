@@ -37,7 +37,7 @@ static const char *const extension_query =
 " JOIN pg_depend ON refclassid = e.tableoid AND refobjid = e.oid AND deptype = 'e'"
 " LEFT JOIN pg_proc p ON classid = 'pg_proc'::regclass AND objid = p.oid"
 " LEFT JOIN pg_class c ON classid = 'pg_class'::regclass AND objid = c.oid"
-" WHERE extname = 'quantadb' AND coalesce(proname, relname) IS NOT NULL";
+" WHERE extname = $1 AND coalesce(proname, relname) IS NOT NULL";
 
 enum
 {
@@ -48,6 +48,8 @@ static PGconn *connection = NULL;
 static PGresult *extension = NULL;
 static char *password = NULL;
 static bool any_host = false;
+static const char *extension_name = "quantadb";
+static const char *session_attributes = NULL;
 
 static struct
 {
@@ -261,10 +263,10 @@ try_connection(void)
 {
 	/* A connection string in dbname overrides the keywords before it. */
 	const char *keywords[] = {"host", "port", "user", "password", "fallback_application_name", "client_encoding",
-	"connect_timeout", "dbname", NULL};
+	"connect_timeout", "target_session_attrs", "dbname", NULL};
 	const char *values[] = {qdb_cli_option("host"), qdb_cli_option("port"), qdb_cli_option("username"), password, "quantadb",
 		getenv("PGCLIENTENCODING") == NULL ? "auto" : NULL,
-	getenv("PGCONNECT_TIMEOUT") == NULL ? "10" : NULL, qdb_cli_option("dbname"), NULL};
+	getenv("PGCONNECT_TIMEOUT") == NULL ? "10" : NULL, session_attributes, qdb_cli_option("dbname"), NULL};
 	bool		use_default = getenv("PGDATABASE") == NULL;
 	PGconn	   *opened;
 
@@ -281,6 +283,18 @@ void
 qdb_cli_accept_any_host(void)
 {
 	any_host = true;
+}
+
+void
+qdb_cli_require_primary(void)
+{
+	session_attributes = "primary";
+}
+
+void
+qdb_cli_use_extension(const char *name)
+{
+	extension_name = name;
 }
 
 /* What follows the first n entries of a list, or NULL if it has no more. */
@@ -378,20 +392,31 @@ set_parameter(const char *statement)
 	return connection != NULL;
 }
 
+static void
+fail_for_extension(const char *problem, const char *before_name, const char *after_name)
+{
+	static char hint[256];
+	char		message[256];
+
+	snprintf(message, sizeof(message), "extension \"%s\" %s in this database", extension_name, problem);
+	snprintf(hint, sizeof(hint), "%s %s%s.", before_name, extension_name, after_name);
+	fail(message, hint);
+}
+
 static bool
 read_extension(void)
 {
-	PGresult   *result = execute(QDB_CLI_QUERY_MS, extension_query, 0, NULL);
+	PGresult   *result = execute(QDB_CLI_QUERY_MS, extension_query, 1, &extension_name);
 	const char *version = PQntuples(result) > 0 ? PQgetvalue(result, 0, EXTENSION_VERSION) : "";
 
 	if (result == NULL)
 		failure.sent = failure.refused = false;
 	else if (PQntuples(result) == 0)
-		fail("extension \"quantadb\" is not installed in this database",
-			 "Specify a database that has the extension with --dbname, or run CREATE EXTENSION quantadb.");
+		fail_for_extension("is not installed",
+						   "Specify a database that has the extension with --dbname, or run CREATE EXTENSION", "");
 	else if (strverscmp(version, "0.5.0") < 0)
-		fail("extension \"quantadb\" is older than version 0.5.0 in this database",
-			 "When all members run release 0.5.0 or a later one, run ALTER EXTENSION quantadb UPDATE.");
+		fail_for_extension("is older than version 0.5.0",
+						   "When all members run release 0.5.0 or a later one, run ALTER EXTENSION", " UPDATE");
 	else if (connection == NULL)
 		fail("server closed the connection unexpectedly", NULL);
 	PQclear(extension);

@@ -30,6 +30,7 @@ static const QdbCliCommand *const commands[] = {
 	&qdb_cli_config,
 	&qdb_cli_restart,
 	&qdb_cli_upgrade,
+	&qdb_cli_migrate,
 	&qdb_cli_report,
 	NULL
 };
