@@ -1,5 +1,5 @@
 # The extension works on users' tables and sequences as a superuser.  That runs no code of their owner, and reaches
-# the right relation even if another one takes its name.  Region eu has been updated, and us has not.
+# the right relation even if another one takes its name.  Region eu has been updated, and us is only at the end.
 use strict;
 use warnings;
 use DBI;
@@ -29,6 +29,7 @@ CREATE SEQUENCE counters.s;
 CREATE TABLE app.t (id bigint PRIMARY KEY DEFAULT nextval('counters.s'));
 CREATE TABLE whole.parts (k int NOT NULL) PARTITION BY LIST ((k + app.who('partition key')));
 CREATE TABLE whole.part PARTITION OF whole.parts (PRIMARY KEY (k)) FOR VALUES IN (1);
+CREATE TABLE whole.files (id int PRIMARY KEY, content oid); INSERT INTO whole.files VALUES (1, 7);
 RESET ROLE;
 SELECT quantadb_share('app.t', 'latest');
 CREATE TABLE files (id int PRIMARY KEY, content oid); SELECT quantadb_share('files', 'latest');
@@ -91,16 +92,21 @@ is(overtake(q{SELECT quantadb_mm.add_triggers('app.new')}, q{ALTER TABLE app.new
 is($p->sql('eu', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'app.moved'::regclass AND tgenabled = 'A'}), 2, 'it has both');
 ran_only_as_owner('sharing');
 
-# A session evaluates a partition key only once.
-session()->do('SET ROLE app; ALTER TABLE whole.parts ADD v int');
-ran_only_as_owner('partition key');
-
 like(($p->sql_try('eu', q{SELECT quantadb_mm.read_sequence('app.t'::regclass, 1)}))[2], qr/42809/, 'a table is not read as a sequence');
 like(($p->sql_try('eu', 'SELECT quantadb_mm.lock_sequence(1)'))[2], qr/42P01/, 'a missing sequence is an error');
 
-$p->sql('eu', 'SET ROLE app; CREATE TABLE whole.later (id serial PRIMARY KEY); RESET ROLE');
+$p->sql_all('INSERT INTO app.t DEFAULT VALUES');
 $p->converge;
-$p->sql_all('INSERT INTO app.t DEFAULT VALUES; INSERT INTO whole.later DEFAULT VALUES');
+$p->all_are('SELECT count(*) FROM app.t', 2, 'regions of both versions replicate rows');
+
+# A session evaluates a partition key only once.
+$p->sql('us', 'SET client_min_messages = error; ALTER EXTENSION quantadb_multimaster UPDATE');
+$p->sql('eu', q{SELECT quantadb_begin_migration('whole')});
+session()->do('SET ROLE app; ALTER TABLE whole.parts ADD v int');
+$p->refused('eu', $_, qr/has values of type oid/, "a migration cannot $_")
+  for 'ALTER TABLE whole.parts ADD o oid', 'ALTER TABLE whole.parts ALTER v TYPE oid', 'CREATE TABLE whole.x (o oid)';
+$p->sql('eu', q{SELECT quantadb_end_migration('whole')});
 $p->converge;
-$p->all_are('SELECT (SELECT count(*) FROM app.t), count(*) FROM whole.later', '2|2', 'regions of both versions replicate rows and DDL');
+ran_only_as_owner('partition key');
+$p->all_are('SELECT count(content) FROM whole.files', 1, 'a table with large objects outlasts a migration');
 done_testing();

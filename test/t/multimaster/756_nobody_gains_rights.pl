@@ -36,7 +36,8 @@ for my $row (grep { /^\| `/ } split /\n/, $table)
 }
 is(join("\n", sort @listed), $p->sql('eu', <<'SQL'), 'the page has every definer function and every grant');
 SELECT DISTINCT
-	concat_ws(' | ', name, coalesce(callers, 'event trigger'), CASE WHEN definer THEN 'owner' ELSE 'caller' END) COLLATE "C"
+	concat_ws(' | ', name, coalesce(callers, CASE WHEN name ~ '^quantadb_' THEN 'by grant' ELSE 'event trigger' END),
+		CASE WHEN definer THEN 'owner' ELSE 'caller' END) COLLATE "C"
 FROM pg_depend d JOIN pg_extension e ON e.oid = refobjid AND deptype = 'e', LATERAL (
 	SELECT proname, prosecdef, proowner, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc
 	WHERE (tableoid, oid) = (classid, objid)
@@ -81,6 +82,7 @@ $p->sql_all(q{SELECT quantadb_share_schema('app', home => 'eu', ddl => true)});
 $p->converge;
 $p->all_are('SELECT count(*) FROM app.salaries', 2, 'a table is copied despite its policies and an advisory lock');
 $blocker->disconnect;
+$p->sql('eu', q{SELECT quantadb_begin_migration('app')});
 
 is(run_as('analyst', 'CREATE MATERIALIZED VIEW app.report AS SELECT id, session_user AS login FROM app.mine', <<'SQL',
 CREATE FUNCTION app.peek() RETURNS bool IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
@@ -251,6 +253,7 @@ for my $admin (@admins)
 $_->do(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ 'walsender|apply worker'}) for @admins;
 $admins[1]->do(q{SELECT quantadb_mm.require_copy('app.salaries', false)});
 $admins[0]->do(q{INSERT INTO app.salaries VALUES (3, 'third'); CREATE TABLE app.last (id serial PRIMARY KEY)});
+$admins[0]->do(q{SELECT quantadb_end_migration('app')});
 $admins[0]->do(q{SELECT quantadb_wait_for_peers('3 min')});
 is($admins[1]->selectrow_array(q{SELECT concat_ws(' ', (SELECT count(*) FROM app.salaries), 'app.last'::regclass,
 		'app.later'::regclass, r, f, to_char(d, 'YYYY-MM-DD'), encode(b, 'hex')) FROM app.odd}),
