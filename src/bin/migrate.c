@@ -83,10 +83,21 @@ explain_open_migration(const char *schema, bool certain)
 	qdb_cli_hint("Run this command again, or end the migration with \"quantadb migrate %s --end\".", schema);
 }
 
+/* The function gets the first timeout, and we wait for its answer until the second. */
+static PGresult *
+call(const char *function, const char *schema, int64_t timeout_ms, int64_t patience_ms)
+{
+	char		sql[128];
+	char		timeout[32];
+
+	snprintf(sql, sizeof(sql), "SELECT %s(quote_ident($1)::regnamespace, $2::interval)", function);
+	snprintf(timeout, sizeof(timeout), "%lld ms", (long long) timeout_ms);
+	return qdb_cli_query(patience_ms, sql, schema, timeout, QDB_CLI_END);
+}
+
 static QdbExit
 begin_migration(const char *schema, int64_t timeout_ms, bool *was_open)
 {
-	char		timeout[32];
 	PGresult   *result = qdb_cli_query(QDB_CLI_QUERY_MS, "SELECT FROM quantadb_shared_schemas"
 									   " WHERE schema_name = $1 AND migrating_since IS NOT NULL", schema, QDB_CLI_END);
 
@@ -94,9 +105,7 @@ begin_migration(const char *schema, int64_t timeout_ms, bool *was_open)
 		return qdb_cli_report_failure();
 	*was_open = PQntuples(result) > 0;
 	PQclear(result);
-	snprintf(timeout, sizeof(timeout), "%lld ms", (long long) timeout_ms);
-	result = qdb_cli_query(timeout_ms + QDB_CLI_REQUEST_MS, "SELECT quantadb_begin_migration($1::name, $2::interval)",
-						   schema, timeout, QDB_CLI_END);
+	result = call("quantadb_begin_migration", schema, timeout_ms, timeout_ms + QDB_CLI_REQUEST_MS);
 	if (result == NULL)
 	{
 		QdbExit		status = qdb_cli_report_failure();
@@ -125,7 +134,7 @@ end_migration(const char *schema, int64_t timeout_ms)
 		explain_open_migration(schema, false);
 		return status;
 	}
-	result = qdb_cli_query(END_TIMEOUT_MS, "SELECT quantadb_end_migration($1::name)", schema, QDB_CLI_END);
+	result = call("quantadb_end_migration", schema, timeout_ms, END_TIMEOUT_MS);
 	if (result == NULL)
 	{
 		status = qdb_cli_report_failure();
