@@ -103,7 +103,7 @@ $p->all_are('SELECT count(*) FROM app.t', 2, 'regions of both versions replicate
 $p->sql('us', 'SET client_min_messages = error; ALTER EXTENSION quantadb_multimaster UPDATE');
 $p->sql('eu', q{SELECT quantadb_begin_migration('whole')});
 session()->do('SET ROLE app; ALTER TABLE whole.parts ADD v int');
-$p->refused('eu', $_, qr/has values of type oid/, "a migration cannot $_")
+$p->refused('eu', "SET ROLE app; $_", qr/has values of type oid/, "a migration cannot $_")
   for 'ALTER TABLE whole.parts ADD o oid', 'ALTER TABLE whole.parts ALTER v TYPE oid', 'CREATE TABLE whole.x (o oid)';
 $p->sql('eu', q{SELECT quantadb_end_migration('whole')});
 $p->converge;

@@ -36,7 +36,7 @@ for my $row (grep { /^\| `/ } split /\n/, $table)
 }
 is(join("\n", sort @listed), $p->sql('eu', <<'SQL'), 'the page has every definer function and every grant');
 SELECT DISTINCT
-	concat_ws(' | ', name, coalesce(callers, CASE WHEN name ~ '^quantadb_' THEN 'by grant' ELSE 'event trigger' END),
+	concat_ws(' | ', name, coalesce(callers, CASE WHEN name ~ '^quantadb_' THEN 'none' ELSE 'event trigger' END),
 		CASE WHEN definer THEN 'owner' ELSE 'caller' END) COLLATE "C"
 FROM pg_depend d JOIN pg_extension e ON e.oid = refobjid AND deptype = 'e', LATERAL (
 	SELECT proname, prosecdef, proowner, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc
@@ -215,11 +215,14 @@ my @settings = ('quote_all_identifiers = on', 'transform_null_equals = on',
 	'array_nulls = off', q{DateStyle = 'SQL, DMY'}, 'extra_float_digits = -10', 'bytea_output = escape',
 	'row_security = off', 'plpgsql.extra_errors = "all"');
 push @settings, 'standard_conforming_strings = off' if QuantaCluster::server_version() < 19;
+$p->sql_all('GRANT EXECUTE ON FUNCTION quantadb_end_migration TO app');
 like(run_as('app', (map { "SET $_" } @settings),
 		q{CREATE TABLE app.odd (id serial PRIMARY KEY, r regclass, f float8, d date, b bytea)},
 		q{INSERT INTO app.odd (r, f, d, b) VALUES ('app.odd', 0.1234567890123, '03/02/2020', 'a')},
-		q{ALTER TABLE app.odd ALTER id SET DEFAULT nextval('app.odd_id_seq') % 10}),
+		q{ALTER TABLE app.odd ALTER id SET DEFAULT nextval('app.odd_id_seq') % 10},
+		q{SELECT quantadb_end_migration('app')}),
 	qr/computes its values from a sequence/, 'the guard does not depend on the settings of a session');
+$p->sql('eu', q{ALTER TABLE app.odd ALTER id SET DEFAULT nextval('app.odd_id_seq')});
 
 $p->sql('eu', 'CREATE DATABASE plain OWNER guest TEMPLATE template0');
 my (undef, $output, $error) = $p->sql_try('eu', <<'SQL');
