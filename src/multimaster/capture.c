@@ -35,6 +35,11 @@ static QdbStatement fences_call = {"SELECT quantadb_mm.check_fences($1, $2)", 2,
 static QdbStatement definer_query = {
 	"SELECT xmin FROM quantadb_mm.tables WHERE id OPERATOR(pg_catalog.=) $1", 1, (const Oid[]) {INT4OID}
 };
+static QdbStatement local_partition_query = {
+	"SELECT leaf::pg_catalog.regclass FROM quantadb_mm.leaves(pg_catalog.pg_partition_root($1)) leaf WHERE NOT EXISTS "
+	"(SELECT FROM quantadb_mm.tables WHERE relation OPERATOR(pg_catalog.=) leaf::pg_catalog.regclass) LIMIT 1",
+	1, (const Oid[]) {OIDOID}
+};
 
 /* Send a key's new version to all peers.  For a delete, any row with the key will do. */
 void
@@ -183,6 +188,51 @@ is_current(Relation rel, TupleTableSlot *slot)
 	return current;
 }
 
+/*
+ * An update that moves a row to another partition fires the trigger of a delete.  Only the failure to lock the row
+ * tells them apart in every access method.  A row that the statement cannot see is one that it has inserted itself.
+ */
+static bool
+has_moved(const TriggerData *event)
+{
+	TupleTableSlot *scratch = table_slot_create(event->tg_relation, NULL);
+	ItemPointerData tid = event->tg_trigslot->tts_tid;
+	TM_FailureData failure;
+	TM_Result	result = table_tuple_lock(event->tg_relation, &tid, GetActiveSnapshot(), scratch,
+										  GetActiveSnapshot()->curcid, LockTupleKeyShare, LockWaitSkip, 0, &failure);
+
+	ExecDropSingleTupleTableSlot(scratch);
+	return result == TM_SelfModified && ItemPointerIndicatesMovedPartitions(&failure.ctid);
+}
+
+/*
+ * The peers would only get the delete of a row that moves into a local partition.  The event does not say where the
+ * row has gone, so any local partition counts.  The query reads all partitions, and runs once for each statement.
+ */
+static void
+check_move(const TriggerData *event)
+{
+	static FullTransactionId checked_transaction;
+	static CommandId checked_command;
+	static Oid	checked_table = InvalidOid;
+	Relation	rel = event->tg_relation;
+
+	if (!TRIGGER_FIRED_BY_DELETE(event->tg_event) || !rel->rd_rel->relispartition ||
+		(checked_table == RelationGetRelid(rel) && checked_command == GetActiveSnapshot()->curcid &&
+		 FullTransactionIdEquals(checked_transaction, GetTopFullTransactionId())) || !has_moved(event))
+		return;
+	if (qdb_run_internal(&local_partition_query, (Datum[]) {ObjectIdGetDatum(RelationGetRelid(rel))}, NULL) > 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot move a row out of shared partition \"%s\" while partition %s is not shared",
+						RelationGetRelationName(rel), SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)),
+				 errdetail("If the row moved there, the other regions would delete it."),
+				 errhint("Share that partition in all regions, or use DELETE and INSERT.")));
+	checked_transaction = GetTopFullTransactionId();
+	checked_command = GetActiveSnapshot()->curcid;
+	checked_table = RelationGetRelid(rel);
+}
+
 /* Keys are compared as text, but equal bytes have equal text. */
 static bool
 has_same_key(QdbSharedTable *table, const QdbRow *old, const QdbRow *new)
@@ -270,6 +320,7 @@ qdb_sql_capture_change(PG_FUNCTION_ARGS)
 						qdb_current_table_name(table), table->awaited_peer),
 				 errdetail("This region has been restored, recovered or set up again, or has missed the creation of the table."),
 				 errhint("See why_not in quantadb_peers. If the peer is gone, or this is only a copy of the database, call quantadb_remove_peer().")));
+	check_move(event);
 	qdb_become_owner(table, &saved);
 	data = capture_event(table, event);
 	qdb_restore_user(&saved);
