@@ -112,6 +112,12 @@ try_merge(QdbSharedTable *table, const QdbChange *change, QdbRow *local, const Q
 
 	if (!qdb_version_merge(version, &change->version, &result))
 		qdb_too_many_regions(table);
+	if (result.overflows)
+		ereport(ERROR,
+				(errcode(ERRCODE_NUMERIC_VALUE_OUT_OF_RANGE),
+				 errmsg("counter in row %s of shared table \"%s\" would be out of range for type bigint",
+						text_to_cstring(change->key), qdb_current_table_name(table)),
+				 errhint("Bring the counter closer to zero in one region, and call quantadb_discard_change() in the others.")));
 	if (missing && result.concurrent)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNIQUE_VIOLATION),

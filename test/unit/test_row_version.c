@@ -424,6 +424,38 @@ versions_without_the_option_keep_their_bytes(void)
 	CHECK(length == sizeof(expected) && memcmp(bytes, expected, length) == 0);
 }
 
+/* Two regions set a counter concurrently. */
+static bool
+overflows(int64_t initial, int64_t ours, int64_t theirs)
+{
+	QdbRowVersion local;
+	QdbRowVersion peer;
+	QdbMergeResult result;
+
+	qdb_version_initial(&local, "eu", 1, 1, &initial);
+	peer = local;
+	CHECK(qdb_version_count(&local, "eu", 0, &ours) && qdb_version_count(&peer, "us", 0, &theirs));
+	CHECK(qdb_version_merge(&local, &peer, &result));
+	return result.overflows;
+}
+
+static void
+a_merge_notices_exactly_the_sums_out_of_range(void)
+{
+	const int64_t values[] = {INT64_MIN, INT64_MIN + 1, INT64_MIN / 2, -1, 0, 1, INT64_MAX / 2 + 1, INT64_MAX - 1, INT64_MAX};
+	const int	n = (int) (sizeof(values) / sizeof(values[0]));
+
+	for (int i = 0; i < n * n * n; i++)
+	{
+		int64_t		initial = values[i % n];
+		int64_t		ours = values[i / n % n];
+		int64_t		theirs = values[i / n / n];
+		__int128_t	sum = (__int128_t) ours + theirs - initial;
+
+		CHECK(overflows(initial, ours, theirs) == (sum < INT64_MIN || sum > INT64_MAX));
+	}
+}
+
 static const Test tests[] = {
 	TEST(regions_converge_and_report_every_lost_write),
 	TEST(a_delete_wins_against_every_concurrent_write),
@@ -431,6 +463,7 @@ static const Test tests[] = {
 	TEST(a_restored_region_must_be_a_new_writer),
 	TEST(writers_belong_to_their_region),
 	TEST(sharing_again_counts_each_increment_once),
+	TEST(a_merge_notices_exactly_the_sums_out_of_range),
 	TEST(sharing_again_keeps_the_deletes),
 	TEST(versions_without_the_option_keep_their_bytes),
 	TEST(the_largest_version_fits_and_no_more),

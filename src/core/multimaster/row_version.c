@@ -357,9 +357,28 @@ judge(const QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult 
 		result->lost_increment = unseen_increment(incoming, local);
 }
 
+/*
+ * A region's totals can wrap around while the counter does not, so they prove nothing.  But the merged value is
+ * ours + theirs - common, where "common" is the value of what both sides had.  If the merged value has wrapped around,
+ * solving that for "common" gives a value out of range.  Two overflows on the way cancel each other.
+ */
+static bool
+has_wrapped(int64_t ours, int64_t theirs, int64_t merged)
+{
+	int64_t		sum;
+	int64_t		common;
+	bool		first = __builtin_add_overflow(ours, theirs, &sum);
+
+	return first != __builtin_sub_overflow(sum, merged, &common);
+}
+
 bool
 qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeResult *result)
 {
+	int64_t		before[QDB_MAX_COUNTERS];
+
+	for (uint32_t i = 0; i < local->ncounters; i++)
+		before[i] = qdb_version_counter(local, i);
 	judge(local, incoming, result);
 	for (uint32_t i = 0; i < incoming->nentries; i++)
 	{
@@ -390,6 +409,8 @@ qdb_version_merge(QdbRowVersion *local, const QdbRowVersion *incoming, QdbMergeR
 		strcpy(local->source, incoming->source);
 		result->changed = true;
 	}
+	for (uint32_t i = 0; i < local->ncounters && local->live; i++)
+		result->overflows |= has_wrapped(before[i], qdb_version_counter(incoming, i), qdb_version_counter(local, i));
 	return true;
 }
 

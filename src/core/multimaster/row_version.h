@@ -87,6 +87,7 @@ typedef struct QdbMergeResult
 	bool		concurrent;		/* neither write had seen the other */
 	bool		same_write;		/* both have the values of one write */
 	bool		initial_differs;	/* in the counters from before the sharing */
+	bool		overflows;		/* a counter has left the range of int64 */
 	QdbWriteStamp winner;
 	QdbWriteStamp loser;		/* set if concurrent */
 	QdbWriteStamp lost_increment;	/* one that the winning delete had not
