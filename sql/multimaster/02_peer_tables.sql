@@ -14,6 +14,9 @@ SELECT pg_extension_config_dump('quantadb_mm.peers', '');
 CREATE TABLE quantadb_mm.subscribers (name text PRIMARY KEY);
 COMMENT ON TABLE quantadb_mm.subscribers IS 'regions that have asked this region for a replication slot';
 
+CREATE TABLE quantadb_mm.last_rollback (id uuid PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.last_rollback IS 'has a row if a peer has noticed that this region was rolled back';
+
 CREATE TABLE quantadb_mm.pairs (
 	table_id int,
 	peer text,

@@ -11,6 +11,7 @@
  * 2. It stops if either cluster ID has changed, because that side can have lost commits (see
  *    qdb_cluster_history()).  The slot and the replication origin would then skip changes silently.
  *    It also stops in a copy of the database, which would take the original's changes.
+ *    It tells the peer its position, so that the peer can notice a rollback (rollback.c).
  * 3. It ends the walsender that still holds the slot for a former primary of this region, which
  *    would otherwise stay until wal_sender_timeout.
  *
@@ -27,6 +28,7 @@
 #include "nodes/parsenodes.h"
 #include "parser/parser.h"
 #include "replication/logicalworker.h"
+#include "replication/origin.h"
 #include "tcop/utility.h"
 #include "utils/pg_lsn.h"
 
@@ -191,7 +193,9 @@ read_tag(const char *conninfo, Tag *tag)
 static char *
 attach(const char *conninfo, const Tag *tag, char **err)
 {
-	char	   *query = psprintf("SELECT quantadb_mm.attach(%s, %s)", quote_literal_cstr(tag->slot), quote_literal_cstr(tag->remote));
+	XLogRecPtr	received = applies_peer ? replorigin_session_get_progress(false) : InvalidXLogRecPtr;
+	char	   *query = psprintf("SET quantadb_mm.received = '%X/%X'; SELECT quantadb_mm.attach(%s, %s)",
+								 LSN_FORMAT_ARGS(received), quote_literal_cstr(tag->slot), quote_literal_cstr(tag->remote));
 	char	   *chosen = NULL;
 	QdbPeerError error;
 	PGconn	   *conn;
