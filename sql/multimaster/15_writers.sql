@@ -10,16 +10,17 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 		CASE WHEN id <> 'none' THEN id ELSE (pg_control_system()).system_identifier || '/' ||
 			CASE WHEN pg_is_in_recovery() THEN '' ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END END,
 		(SELECT oid FROM pg_database WHERE datname = current_database()), 'quantadb_mm.tables'::regclass::oid)
+		|| coalesce((SELECT '/' || replace(r.id::text, '-', '') FROM quantadb_mm.last_rollback r), '')
 	FROM quantadb_mm.cluster()
 $$;
 COMMENT ON FUNCTION quantadb_mm.place IS 'changes whenever this database is restored, recovered or copied';
 
 CREATE FUNCTION quantadb_mm.is_original(place text) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-	SELECT coalesce(regexp_replace(place, '/\w*', '') = regexp_replace(quantadb_mm.place(), '/\w*', ''), false)
+	SELECT (regexp_replace(place, '/\w*', '', 'g') = regexp_replace(quantadb_mm.place(), '/\w*', '', 'g')) IS TRUE
 $$;
 COMMENT ON FUNCTION quantadb_mm.is_original IS
-	'whether a place is this database of this cluster, perhaps before a forced switchover';
+	'whether a place is this database of this cluster, perhaps before a forced switchover or a rollback';
 
 -- See qdb_writer_is_of() in core/multimaster/row_version.c.
 CREATE FUNCTION quantadb_mm.writer_name(seed text) RETURNS text

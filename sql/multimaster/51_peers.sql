@@ -116,6 +116,7 @@ BEGIN
 			MESSAGE = format('the peer has given up replication slot "%s"; call quantadb_resync_peer() or quantadb_remove_peer()',
 				slot);
 	END IF;
+	PERFORM quantadb_mm.notice_rollback(slot);
 	PERFORM pg_terminate_backend(active_pid, 5000) FROM quantadb_mm.slots
 	WHERE slot_name = slot AND active_pid IN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'walsender');
 END

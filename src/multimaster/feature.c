@@ -85,11 +85,25 @@ install(void)
 	qdb_install_ddl_hook();
 }
 
+static void
+shmem_request(void)
+{
+	qdb_rollback_shmem_request();
+	qdb_peer_stats_shmem_request();
+}
+
+static void
+shmem_startup(void)
+{
+	qdb_rollback_shmem_startup();
+	qdb_peer_stats_shmem_startup();
+}
+
 const QdbFeature qdb_multimaster_feature = {
 	.define_settings = qdb_define_multimaster_settings,
 	.install = install,
-	.shmem_request = qdb_peer_stats_shmem_request,
-	.shmem_startup = qdb_peer_stats_shmem_startup,
+	.shmem_request = shmem_request,
+	.shmem_startup = shmem_startup,
 	.put_metrics = put_metrics,
 	.own_problems = own_problems,
 };

@@ -55,4 +55,9 @@ extern void qdb_publish_peer_gauges(const QdbPeerGauges *gauges);
 /* Returns false if no worker has reported recently. */
 extern bool qdb_sum_peer_gauges(QdbPeerGauges *sum);
 
+/* ---- rollback.c: which peers have read their slots since this server started ---- */
+
+extern void qdb_rollback_shmem_request(void);
+extern void qdb_rollback_shmem_startup(void);
+
 #endif							/* QDB_MULTIMASTER_PEERS_H */
