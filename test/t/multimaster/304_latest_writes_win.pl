@@ -1,4 +1,4 @@
-# Tables shared as "latest": initial copies, conflicts, counters, and values of many types.
+# Tables shared as "latest": initial copies, conflicts, counters, partitions, and values of many types.
 use strict;
 use warnings;
 use QuantaPeers;
@@ -99,6 +99,38 @@ concurrently('DELETE FROM c WHERE k = 2', 'UPDATE c SET n = n + 1 WHERE k = 2');
 $p->all_are($conflicts, '2: us a < eu delete', 'an increment of a deleted row is listed');
 concurrently(("INSERT INTO c VALUES (2, 'a', 1)") x 2);
 $p->all_are($counts, '1b103 2a2 3a3', 'a key that is inserted again starts from zero');
+
+my $half = '5000000000000000000';
+$p->cut('eu', 'us');
+$p->sql_all("UPDATE c SET n = n + $half WHERE k = 2");
+$p->heal;
+$p->sql_becomes($_, 'SELECT held_error FROM quantadb_peers', qr/counter .* out of range/, "$_ holds an overflow")
+  for $p->regions;
+$p->sql('eu', "UPDATE c SET n = n - $half WHERE k = 2; SELECT quantadb_retry_changes('us')");
+$p->sql('us', "SELECT quantadb_discard_change('eu', 'c')");
+$p->converge;
+$p->all_are('SELECT n FROM c WHERE k = 2', '5000000000000000002', 'all increments count once the sum fits');
+
+# ---- rows that move to another partition ----
+
+$p->sql_all(<<'SQL');
+CREATE TABLE parts (k int PRIMARY KEY) PARTITION BY RANGE (k);
+CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (10);
+CREATE TABLE middle PARTITION OF parts FOR VALUES FROM (10) TO (20) USING quantadb;
+CREATE TABLE high PARTITION OF parts FOR VALUES FROM (20) TO (40);
+SELECT quantadb_share('low', 'latest'), quantadb_share('middle', 'latest');
+SQL
+$p->sql('eu', 'INSERT INTO parts VALUES (1), (2), (11), (12)');
+my $stays = qr/55000: cannot move a row .* partition high is not shared/;
+$p->refused('eu', "UPDATE parts SET k = k + 20 WHERE k = $_", $stays, "row $_ cannot move to a local partition")
+  for 1, 11;
+$p->refused('eu', "BEGIN; INSERT INTO parts VALUES ($_); UPDATE parts SET k = k + 20 WHERE k = $_", $stays,
+	"nor can row $_, which is new") for 3, 13;
+$p->sql('eu', 'DELETE FROM parts WHERE k IN (2, 12)');
+$p->sql_all("SELECT quantadb_share('high', 'latest')");
+$p->sql('eu', 'UPDATE parts SET k = k + 20');
+$p->converge;
+$p->all_are('SELECT array_agg(k ORDER BY k) FROM parts', '{21,31}', 'rows move once all partitions are shared');
 
 # ---- types, session settings and privileges ----
 
