@@ -87,7 +87,8 @@ refused(@$_) for (
 	[ 'DROP TRIGGER quantadb_capture ON t', 'cannot drop trigger' ],
 	[ 'CREATE RULE r AS ON DELETE TO t DO INSTEAD NOTHING', 'has rule' ],
 	[ 'ALTER TABLE t SET UNLOGGED', 'unlogged' ],
-	[ 'ALTER TABLE t DROP v, ADD v text', 'has been dropped' ],
+	[ 'ALTER TABLE t DROP v', 'cannot drop column "v"' ],
+	[ 'DROP TABLE t', 'cannot drop shared table' ],
 	[ 'ALTER TABLE t RENAME v TO w', 'cannot rename' ],
 	[ 'ALTER TABLE t ALTER v TYPE varchar(10) USING upper(v)', 'new values' ],
 	[ 'ALTER TABLE t ADD r float8 DEFAULT random()', 'new values' ],
@@ -134,7 +135,7 @@ IPC::Run::run(\@psql, '<', \$script, '>', \my $output, '2>', \my $errors);
 like($errors, qr/\A(?:(?!ERROR).)*ERROR: +could not serialize/s, 'a session survives maintenance, and DDL under an old snapshot is refused');
 
 $p->sql('eu', "SET quote_all_identifiers = on; ALTER TYPE mood ADD VALUE 'new'; ALTER TABLE app.typed SET SCHEMA public; ALTER TABLE quantadb_mm.versions SET (fillfactor = 80)");
-$p->sql('eu', "INSERT INTO typed VALUES (3, '{new}'); DROP TABLE later");
+$p->sql('eu', "INSERT INTO typed VALUES (3, '{new}'); SELECT quantadb_unshare('later'); DROP TABLE later");
 $p->sql_becomes('us', 'SELECT held_error FROM quantadb_peers', qr/invalid input value for enum/, 'a new enum value is held');
 $p->sql('us', "ALTER TYPE mood ADD VALUE 'new'");
 $p->converge;
@@ -146,12 +147,12 @@ $p->sql('us', 'ALTER TABLE app.typed ADD price numeric(10, 0)');
 $p->heal;
 $p->sql_becomes('us', 'SELECT held_error FROM quantadb_peers', qr/column price is numeric\(10,2\) there, and numeric\(10,0\) here/,
 	'values are not applied to a column of another type');
-$p->sql('eu', 'ALTER TABLE typed DROP price');
-$p->sql('us', 'ALTER TABLE app.typed DROP price');
+$p->sql('us', 'ALTER TABLE app.typed ALTER price TYPE numeric');
+$p->sql('eu', 'ALTER TABLE typed ALTER price TYPE numeric');
 $p->converge;
-$p->sql_all('DROP TABLE IF EXISTS typed, app.typed');
+is($p->sql('us', 'SELECT min(price) FROM app.typed'), '1.25', 'until it has been widened');
 
-# ---- adding and dropping a column, while both regions write ----
+# ---- adding a column, while both regions write ----
 
 $p->sql_all("INSERT INTO t SELECT ascii(quantadb_local_region()), 'old'");
 $p->converge;
@@ -171,12 +172,12 @@ $p->sql('us', 'ALTER TABLE t ADD w int DEFAULT 2');
 $p->heal;
 $p->sql_becomes('eu', 'SELECT why_not FROM quantadb_peers', qr/^column "w" of shared table public.t was added with another default/,
 	'the different default is reported later');
-like(($p->sql_try('eu', 'ALTER TABLE t DROP v; INSERT INTO t VALUES (3)'))[2],
-	qr/WARNING.*dropping column "v".*region "us" shares/, 'so does dropping a column that a newer one may replace');
-$p->sql_all('ALTER TABLE t DROP w');
-$p->sql('us', "INSERT INTO t VALUES (4, 'us')");
-$p->sql_becomes('eu', 'SELECT count(*) FROM t WHERE k = 4', 1, 'a column that was dropped here is ignored');
-$p->sql('us', 'ALTER TABLE t DROP v');
+$p->sql_all("SELECT quantadb_unshare('t'); ALTER TABLE t DROP v, DROP w");
+$p->converge;
+$p->sql_all("SELECT quantadb_share('t', 'latest', counters => '{n}')");
+$p->converge;
+$p->sql('us', 'INSERT INTO t VALUES (3), (4)');
+$p->sql_becomes('eu', 'SELECT count(*) FROM t WHERE k = 4', 1, 'columns can be dropped while the table is not shared');
 $p->sql_all('CREATE INDEX ON t (tags); ALTER TABLE t RENAME TO renamed');
 $p->sql_all('VACUUM FULL renamed');
 $p->sql('eu', 'INSERT INTO renamed VALUES (5)');
@@ -205,7 +206,9 @@ $p->sql('eu', 'CREATE DATABASE restored');
 is(system("pg_dump $login --no-subscriptions postgres >$c->{dir}/dump.sql && psql -X -q -v ON_ERROR_STOP=1 $login -f $c->{dir}/dump.sql restored >/dev/null"),
 	0, 'a database with shared tables can be dumped and restored');
 
-$p->sql_all("SELECT quantadb_unshare('renamed'); TRUNCATE renamed; SELECT quantadb_unshare('renamed', forget => true); DROP TABLE items, orders; DROP TABLE IF EXISTS other");
+$p->sql_all("SELECT quantadb_unshare('renamed'); TRUNCATE renamed; SELECT quantadb_unshare('renamed', forget => true);
+	SELECT quantadb_unshare(relation) FROM quantadb_shared_tables ORDER BY table_name;
+	DROP TABLE IF EXISTS items, orders, other, typed, app.typed");
 $p->all_are('SELECT (SELECT count(*) FROM quantadb_shared_tables), (SELECT count(*) FROM quantadb_mm.versions)', '0|0',
 	'quantadb_unshare() and DROP TABLE leave nothing behind');
 

@@ -117,9 +117,10 @@ $p->converge;
 $p->sql_all("SELECT quantadb_share('likes', 'latest', counters => '{n}')");
 $p->converge;
 $p->all_are('SELECT n FROM likes', '5', 'a column can become a counter');
-like(error_of('eu', 'DROP TABLE likes'), qr/WARNING.*region "us" still shares/, 'dropping a table in one region causes a warning');
-$us->becomes(sub { ($us->http(1, '/metrics'))[1] }, qr/^quantadb_one_sided_tables\S* 1$/m, 'and a metric in the other');
-$p->sql('us', 'DROP TABLE likes');
+$p->sql('eu', "SELECT quantadb_unshare('likes'); DROP TABLE likes");
+$us->becomes(sub { ($us->http(1, '/metrics'))[1] }, qr/^quantadb_one_sided_tables\S* 1$/m,
+	'a metric counts a table that only one region shares');
+$p->sql('us', "SELECT quantadb_unshare('likes'); DROP TABLE likes");
 
 # ---- a new region under an old name ----
 
