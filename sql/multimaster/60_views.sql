@@ -77,7 +77,9 @@ COMMENT ON VIEW quantadb_mm.table_problems IS
 
 CREATE VIEW quantadb_mm.peer_tables AS
 	SELECT r.name,
-		CASE WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name
+		CASE WHEN f.failure IS NOT NULL AND h.code = '55000' THEN		-- the changes wait for the DDL
+			format('%s is being fetched from the peer: %s', f.key, f.failure)
+			WHEN h.peer IS NULL THEN (SELECT problem FROM quantadb_mm.table_problems WHERE peer = r.name
 			ORDER BY rank, table_name LIMIT 1)
 			ELSE format('changes of %s are held after an error. %s',
 				CASE WHEN h.subject LIKE 'schema %' THEN h.subject ELSE 'table ' || coalesce(present, h.subject) END,
@@ -99,6 +101,8 @@ CREATE VIEW quantadb_mm.peer_tables AS
 			FROM quantadb_mm.holds o, LATERAL (SELECT EXISTS (SELECT FROM quantadb_mm.tables
 				WHERE (name = subject OR subject LIKE 'schema %') AND row_security_active(relation))) s (hidden)
 			WHERE peer = r.name ORDER BY o.error IS NULL, since LIMIT 1) h ON true
+		LEFT JOIN LATERAL (SELECT name, failure FROM quantadb_mm.due_copies
+			WHERE region = r.name AND schema IS NOT NULL ORDER BY failure LIMIT 1) f (key, failure) ON true
 		LEFT JOIN (SELECT name, (pg_identify_object('pg_class'::regclass, relation, 0)).identity COLLATE "default"
 			FROM quantadb_mm.tables) n (shared, present) ON shared = h.subject,
 		LATERAL (SELECT sum(greatest(found, differing))::bigint,
