@@ -79,7 +79,7 @@ $p->sql('us', "SELECT quantadb_accept_difference(object) FROM quantadb_compare_s
 $eu->becomes(\&metrics, qr/^quantadb_differing_objects\S* 0$/m, 'removed and accepted differences end it');
 
 $p->stop_changes('eu', 'us');
-$p->sql('eu', "$local; SET quantadb.replicate_ddl = on; CREATE INDEX later ON users (age)");
+$p->sql('eu', 'CREATE POLICY later ON app.users USING (true)');
 $p->refused('eu', "SELECT * FROM quantadb_compare_schemas('1 ms')", qr/55P03: could not compare/,
 	'DDL that is on its way is no difference');
 $p->heal;

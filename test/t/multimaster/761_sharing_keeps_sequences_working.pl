@@ -6,7 +6,7 @@ use QuantaPeers;
 use Test::More;
 
 QuantaPeers::skip_unless_supported();
-my $p = QuantaPeers->new_peers(conf => "quantadb.compare_interval = 2s\nquantadb.compare_rate = 0\n");
+my $p = QuantaPeers->new_peers(conf => "quantadb.compare_rate = 0\n");
 $p->sql_all(<<'SQL');
 CREATE TABLE revisions (id bigserial PRIMARY KEY);
 CREATE TABLE pages (latest int UNIQUE);
@@ -19,9 +19,14 @@ CREATE TABLE invoices (number bigint UNIQUE, code text UNIQUE DEFAULT lpad(nextv
 	big int DEFAULT nextval('nearly'));
 SQL
 my $said = ($p->sql_try('eu', "SELECT * FROM quantadb_share_schema('public', dry_run => true)"))[2];
-like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_seq/, qr/"code" .* computes its values/,
-  qr/get no range.*: public.numbers, public.down, public.wheel$/m, qr/public.nearly can run out/;
-$p->sql_all("ALTER TABLE invoices DROP big; SELECT quantadb_share_schema('public', home => 'eu', ddl => true)");
+like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_seq.*public.numbers, public.down/,
+  qr/"code" .* computes its values/, qr/cycles, so public.wheel must be changed/, qr/public.nearly can run out/;
+$p->sql_all('ALTER TABLE invoices DROP big');
+my $share = "SELECT quantadb_share_schema('public', home => 'eu', ddl => true, exclude => '{%s}')";
+$p->refused('eu', sprintf($share, $_->[0]), qr/cannot share sequence public.$_->[1],.*HINT.*"exclude"/s,
+	"sequence $_->[1] can have no range")
+  for [qw(codes wheel)], [qw(wheel codes)];
+$p->sql_all(sprintf($share, 'wheel, codes'));
 $p->converge;
 
 is($p->sql('eu', <<'SQL'), "t\n0", 'reading the ranges keeps no lock that could deadlock with a migration');
@@ -32,32 +37,20 @@ COMMIT;
 SQL
 
 my $dropper = DBI->connect('dbi:Pg:' . $p->cluster('eu')->conninfo(1), '', '', { RaiseError => 1, PrintWarn => 0 });
-$dropper->do('BEGIN; DROP SEQUENCE revisions_id_seq CASCADE');
+$dropper->do('BEGIN; SET LOCAL quantadb.replicate_ddl = off; DROP SEQUENCE revisions_id_seq CASCADE');
 is($p->sql('eu', q{SELECT values_left IS NULL, quantadb_mm.renew_ranges(), quantadb_mm.low_sequences()
 	FROM quantadb_sequences WHERE sequence = 'revisions_id_seq'::regclass}), 't|0|0', 'nor does it wait for one');
 $dropper->do('ROLLBACK');
 $dropper->disconnect;
 
-is($p->sql('eu', <<'SQL'), "[]\n0", 'the move of a table does not examine the sequences of other tables');
-SET track_functions = pl;
-BEGIN;
-SELECT quantadb_mm.sequence_positions('{public.pages}');
-SELECT count(*) FROM pg_stat_xact_user_functions WHERE funcname = 'direct_users';
-COMMIT;
-SQL
-
 my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT INTO pages SELECT id FROM r';
-my $issue = "INSERT INTO invoices VALUES (nextval('numbers')) RETURNING number, code,
-	nextval('down'), nextval('wheel')";
+my $issue = "INSERT INTO invoices VALUES (nextval('numbers'), nextval('down')) RETURNING nextval('wheel')";
 $p->sql('eu', "$edit; $issue; $issue");
 $p->sql('us', "SELECT quantadb_move_schema_home('public')");
-is($p->sql('us', "$edit; $issue"), '3|000000003|-11|3', 'sequences without a range move with the schema');
+is($p->sql('us', "$edit; $issue"), '1', 'after a move, loose sequences give other values, and an excluded one does not');
 is($p->sql('us', 'SELECT count(*) FROM pages JOIN revisions ON id = latest'), 2, 'bigint keys fit an integer column');
-$p->sql('us', $issue);
 $p->sql('eu', "SELECT quantadb_move_schema_home('public')");
-is($p->sql('eu', $issue), '5|000000005|-21|2', 'and back, also one that has cycled');
-$p->sql('us', "SELECT quantadb_move_home('invoices')");
-is($p->sql('us', 'INSERT INTO invoices VALUES (NULL) RETURNING code'), '000000006', 'a table takes its own along');
+is($p->sql('eu', $issue), '3', 'the same holds after the move back');
 
 # Each region has one row, so one of them gets a value beyond its range.
 my $reset = "SELECT FROM setval('revisions_id_seq', (SELECT max(id) + 1 FROM revisions), false);
@@ -79,19 +72,14 @@ DO $$ BEGIN PERFORM quantadb_next_range('revisions_id_seq') FROM generate_series
 SELECT nextval('revisions_id_seq') > 2 ^ 31
 SQL
 
-$p->sql('eu', 'ALTER TABLE pages RENAME TO old_pages; CREATE TABLE pages (n int); ALTER TABLE pages RENAME TO drafts');
+$p->migrate('eu', 'public',
+	'ALTER TABLE pages RENAME TO old_pages; CREATE TABLE pages (n int); ALTER TABLE pages RENAME TO drafts');
 $p->converge;
 $p->refused('us', 'INSERT INTO drafts VALUES (1)', qr/table "public.drafts": its home/, 'errors use the present name');
 
-$p->sql('eu', "SELECT setval('numbers', 500000)");
-$p->sql('us', $_) for 'ALTER SYSTEM SET quantadb.compare_rate = 1', 'SELECT pg_reload_conf()';
-$p->sql_becomes('us', q{SELECT reached FROM quantadb_mm.home_positions WHERE sequence = 'numbers'::regclass}, 500000,
-	'a region notes the positions');
 $p->cut('eu', 'us');
-my $last = $p->sql('eu', "SELECT max(nextval('numbers')) FROM generate_series(1, 100)");
-like(($p->sql_try('us', "SELECT quantadb_move_schema_home('public', force => true)"))[2],
-	qr/WARNING.*can have drawn later values.*public.numbers/s, 'a forced move names the sequences');
-cmp_ok($p->sql('us', "SELECT nextval('numbers')"), '>', $last, 'and leaves a gap');
+$p->sql('us', "SELECT quantadb_move_schema_home('public', force => true)");
+is($p->sql('us', $issue), '2', 'and a forced move repeats no value');
 
 my $next = $p->sql('eu', "SELECT nextval('revisions_id_seq') + 1");
 $p->sql('eu', "SELECT quantadb_unshare_schema('public')");
