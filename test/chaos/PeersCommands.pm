@@ -294,6 +294,20 @@ sub step
 	return $accepted;
 }
 
+# The manual's way to drop a column.  An owned table is shared together with its family.
+sub run_unshared
+{
+	my ($self, $table, $command) = @_;
+	my @tables = $keys{$table} ? qw(orders lines) : $table;
+	my $unshare = join('', map { "SELECT quantadb_unshare('app.$_');" } reverse @tables);
+	$self->settle;
+	$self->sql($_, "$unshare $command") for $self->{p}->regions;
+	$self->{p}->converge(300);
+	$self->share($_, @tables) for shuffle($self->{p}->regions);
+	$self->settle;
+	return $self->write_to($table);
+}
+
 # One test.  After a failure the definitions are unknown, so the run ends.
 sub check
 {
@@ -319,9 +333,9 @@ sub run_form
 		my $accepted;
 		for my $step (@steps)
 		{
-			my ($mark, $command) = $step =~ /^([?+.]?) ?(.*)/;
+			my ($mark, $unshared, $command) = $step =~ /^([?+.]?)(-?) ?(.*)/;
 			next if $mark eq '+' && !$accepted;
-			my $outcome = $self->step($table, $mark, $command);
+			my $outcome = $unshared ? $self->run_unshared($table, $command) : $self->step($table, $mark, $command);
 			$accepted = $outcome if $mark eq '?';
 			note("accepted: $command") if $mark eq '?' && $outcome;
 		}

@@ -54,7 +54,7 @@ for my $rows ($large / 10, $large)
 	my @sums = $p->sql_all('SELECT count(*), sum(hashtextextended(t::text, 0)) FROM t', timeout => 3600);
 	like($sums[0], qr/^$rows\|/, "$rows rows");
 	is($sums[1], $sums[0], 'are equal in both regions');
-	$p->sql_all('DROP TABLE t', timeout => 3600) if $rows < $large;
+	$p->sql_all("SELECT quantadb_unshare('t', forget => true); DROP TABLE t", timeout => 3600) if $rows < $large;
 }
 for my $task (sort keys %took)
 {

@@ -93,6 +93,8 @@ sub upgrade_from
 	like($p->sql('eu', 'SELECT why_not FROM quantadb_peers'), $old_peer, 'the updated region says why it waits');
 	$p->refused('eu', "CREATE TABLE later (k int PRIMARY KEY); SELECT quantadb_share('later', 'latest')",
 		qr/55000: peer "us": $old_peer/, 'and shares no table');
+	$p->refused('eu', "SELECT quantadb_begin_migration('app')", $old_peer, 'or begins a migration')
+	  if $release ne '0.3.0';
 	set_subscription($p, 'us', 'ENABLE');
 	logs($p, 'us', $outdated, 'the old extension applies nothing');
 	is(join(', ', $p->sql_all($rows)), '1eu 2a 4b, 1us 2a', 'so each region has only its own writes');
@@ -102,7 +104,7 @@ sub upgrade_from
 	$p->converge(300);
 	if ($release ne '0.3.0')
 	{
-		$p->sql('eu', 'ALTER TABLE app.t ADD w int');
+		$p->migrate('eu', 'app', 'ALTER TABLE app.t ADD w int');
 		$p->converge;
 		$p->all_are('SELECT count(v), count(w) FROM app.t', '0|0', 'DDL is replicated again');
 	}

@@ -54,7 +54,16 @@ CREATE TABLE pages (k text PRIMARY KEY, n bigint NOT NULL);
 INSERT INTO t SELECT generate_series(1, 6), 'a';
 INSERT INTO pages VALUES (repeat('compressible', 500), 100);
 SELECT quantadb_share('t', 'latest'), quantadb_share('pages', 'latest', counters => '{n}');
+CREATE SCHEMA app;
+CREATE TABLE app.notes (id int PRIMARY KEY, v text);
+CREATE SEQUENCE app.numbers;
+CREATE SCHEMA shop;
+CREATE TABLE shop.items (id int PRIMARY KEY, v text);
 SQL
+$p->sql_all("SELECT quantadb_share_schema('$_->[0]', home => '$_->[1]', ddl => true)", timeout => 300)
+  for [qw(app eu)], [qw(shop us)];
+$p->sql('eu', "INSERT INTO app.notes VALUES (1, 'a'); SELECT setval('app.numbers', 500000)");
+my $alter = 'ALTER TABLE app.notes RENAME v TO w';
 $pages = 100;
 $p->converge;
 $writers = QuantaPeerWriters->start($p, 'public');
@@ -64,6 +73,7 @@ write_apart('b', '3a 4a 5a 6a', 'the old regions replicate');
 
 replace_library('eu');
 write_apart('c', '3a 4a 5a 6a', 'the new library serves the old extension');
+$p->refused('eu', $alter, qr/outside a migration.*quantadb_multimaster UPDATE/s, 'but refuses DDL');
 
 # The update of the row is older than its delete, and arrives only after the update of the extension.
 $p->cut('eu', 'us');
@@ -74,6 +84,15 @@ $p->heal;
 write_apart('d', '3a 4a 6a', 'the two versions replicate, and a deleted key is remembered');
 $p->all_are("SELECT string_agg(lost_region || (lost_row ->> 'v'), ' ' ORDER BY lost_at) FROM quantadb_conflicts
 	WHERE table_name = 'public.t'", 'eubeu euceu uslate eudeu', 'they report conflicts alike');
+$p->refused('eu', $alter, qr/outside a migration/, 'DDL needs a migration');
+$p->refused('eu', "SELECT quantadb_begin_migration('app')", qr/region "us" has an earlier version/,
+	'which needs the update of all regions');
+$p->sql('us', $_, timeout => 300) for 'ALTER TABLE shop.items ADD n int DEFAULT 7',
+  'CREATE TABLE shop.tags (id serial PRIMARY KEY)', 'CREATE INDEX ON shop.items (n)';
+$p->converge;
+$p->sql_all("INSERT INTO shop.items VALUES (ascii(quantadb_local_region())); INSERT INTO shop.tags DEFAULT VALUES");
+$p->converge;
+$p->all_are('SELECT sum(n), (SELECT count(*) FROM shop.tags) FROM shop.items', '14|2', 'the DDL of an old home arrives');
 
 $p->sql('us', 'DELETE FROM t WHERE k = 6');
 $p->converge;
@@ -119,6 +138,13 @@ $p->sql_all("SELECT quantadb_share('later.t', 'latest')");
 $p->sql_all('INSERT INTO later.t DEFAULT VALUES');
 $p->converge;
 $p->all_are('SELECT count(*) FROM later.t', 2, 'those of a new table get ranges');
+$p->migrate('eu', 'app', $alter);
+$p->migrate('us', 'shop', 'ALTER TABLE shop.items DROP v');
+$p->converge;
+$p->sql_all("INSERT INTO app.notes VALUES (nextval('app.numbers'), 'b')");
+$p->converge;
+$p->all_are("SELECT string_agg(w, '' ORDER BY id), count(*) FILTER (WHERE id > 500000) FROM app.notes", 'abb|2',
+	'a migration works, and gives a range to a sequence that had none');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal');
 my $compared = "SELECT compared_at > '" . $p->sql('eu', 'SELECT now()') . "' FROM quantadb_peers";
 for my $region ($p->regions)

@@ -65,6 +65,8 @@ $p->sql('us', "INSERT INTO app.posts VALUES (1, 1, 1.5, 'first')");
 
 # ---- what travels ----
 
+my ($begin, $end) = map { "SELECT quantadb_${_}_migration('app')" } qw(begin end);
+$p->sql('eu', $begin, timeout => 300);
 my $as_owner = "SET ROLE owner; SET search_path = app; SET DateStyle = 'ISO, DMY';";
 $p->sql('eu', "$as_owner BEGIN; $_; COMMIT") for split /\n/, <<'SQL';
 CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE notes (id bigserial PRIMARY KEY, m mood, body text); INSERT INTO notes (m) VALUES ('ok'); CREATE INDEX ON notes (m)
@@ -86,9 +88,10 @@ DROP SEQUENCE posts_id_seq CASCADE; CREATE SEQUENCE post_ids; ALTER TABLE posts 
 SAVEPOINT s; CREATE TABLE undone (); ROLLBACK TO s
 SQL
 $p->sql('eu', $_) for 'CREATE INDEX CONCURRENTLY gone ON app.posts (title)', 'CREATE INDEX CONCURRENTLY ON app.posts (born)', 'DROP INDEX CONCURRENTLY app.gone';
+$p->sql('eu', $end, timeout => 300);
 regions_agree('DDL reaches all regions, with its role and settings');
-$p->all_are($kinds, 'app.by_hand latest, app.carts owned, app.events_1 latest, app.events_2 latest, app.events_rest latest, app.lines owned, '
-	  . 'app.members home, app.notes latest, app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home', 'an unused table becomes a home table if it has to');
+$p->all_are($kinds, 'app.by_hand home, app.carts owned, app.events_1 latest, app.events_2 latest, app.events_rest latest, app.lines owned, '
+	  . 'app.members home, app.notes latest, app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home', 'new tables get the kinds that they can have');
 $p->all_are("SELECT count(*) FROM quantadb_sequences WHERE sequence = 'app.post_ids'::regclass", '1',
 	'a sequence that replaces another gets a range');
 $p->sql($_, "INSERT INTO app.notes (body) VALUES ('$_'); UPDATE app.notes SET body = 'y' WHERE m = 'ok' AND '$_' = 'us'") for $p->regions;
@@ -99,21 +102,18 @@ $p->all_are('SELECT count(*), (SELECT count(*) FROM quantadb_conflicts) FROM app
 
 $p->refused('us', $_, qr/55000: cannot change schema "app": its home is region "eu"/, "elsewhere: $_")
   for 'CREATE TABLE app.x ()', 'CREATE INDEX CONCURRENTLY ON app.posts (stars)', 'DROP VIEW app.titles', 'GRANT SELECT ON app.posts TO reader';
+$p->sql('eu', $begin, timeout => 300);
 for (split /\n/, <<'SQL')
-BEGIN ISOLATION LEVEL REPEATABLE READ; ALTER TABLE posts ALTER title SET NOT NULL => could violate NOT NULL.*change_kind
-CREATE UNIQUE INDEX ON posts (title) => quantadb_change_kind
 ALTER TABLE posts ALTER stars TYPE bigint USING random() => cannot compute new values
 ALTER TABLE users ADD seen timestamptz DEFAULT 'now' => default is not a constant
 ALTER TABLE users ADD seen timestamptz DEFAULT now(), ADD UNIQUE (id, seen) => default is not a constant
 ALTER TABLE users ADD token float DEFAULT random() => cannot compute new values
-SET ROLE owner; BEGIN; DROP SEQUENCE post_ids CASCADE; CREATE SEQUENCE s; ALTER TABLE posts ALTER id SET DEFAULT nextval('s'); SELECT setval('s', 1); INSERT INTO posts DEFAULT VALUES; COMMIT => before it has a range
 CREATE TABLE copy AS SELECT * FROM users => INSERT \.\.\. SELECT
 CREATE RULE r AS ON INSERT TO titles DO INSTEAD NOTHING => replicate_ddl = off
 EXPLAIN ANALYZE CREATE TABLE copy AS SELECT 1 => cannot replicate EXPLAIN ANALYZE
 CREATE TABLE events_3 PARTITION OF events FOR VALUES FROM (extract(year FROM now())) TO (MAXVALUE) => this form of CREATE TABLE
 ALTER SEQUENCE users_id_seq RESTART => this form of ALTER SEQUENCE
 ALTER TABLE cache SET LOGGED => this form of ALTER TABLE
-CREATE UNIQUE INDEX CONCURRENTLY ON lines (region, n) => could violate the index
 ALTER VIEW titles SET SCHEMA public => schemas app and public
 DROP SCHEMA app CASCADE => quantadb_unshare_schema
 SQL
@@ -124,28 +124,25 @@ SQL
 $p->sql('us', 'CREATE TABLE public.local (author int REFERENCES app.users); DROP TABLE public.local');
 regions_agree('a refused command has no effect');
 
-# ---- writes that a command overtakes ----
+# ---- rows that overtake a command ----
 
-$p->stop_changes('us', 'eu');
 $p->stop_changes('eu', 'asia');
-$p->sql('us', "INSERT INTO app.posts (id, score) VALUES (2, 2.5); INSERT INTO app.by_hand VALUES (2)");
-$p->sql('eu', 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5);
-	ALTER TABLE app.posts ADD late int DEFAULT 7, ADD edited timestamptz DEFAULT now()');
-$p->refused('eu', $_, qr/55000: cannot drop .*all regions/s, "no drop overtakes a write: $_")
-  for 'ALTER TABLE app.posts DROP stars', 'DROP TABLE app.by_hand';
-$p->sql_becomes('us', "SELECT count(*) FROM pg_attribute WHERE attname = 'edited'", '1', 'one region has the command');
-$p->sql('us', 'UPDATE app.posts SET score = 1.23456 WHERE id = 1; INSERT INTO app.by_hand VALUES (3)');
+$p->sql('eu', $_, timeout => 300) for 'ALTER TABLE app.posts ALTER score TYPE numeric(10, 5);
+	ALTER TABLE app.posts ADD late int DEFAULT 7, ADD edited timestamptz DEFAULT now()', $end;
+$p->sql_becomes('us', kind_of('app.posts'), 'latest', 'one region has the end of the migration');
+$p->sql('us', 'UPDATE app.posts SET score = 1.23456 WHERE id = 1; INSERT INTO app.posts (id, score) VALUES (2, 2.5)');
+$p->sql_becomes('asia', "SELECT held_error FROM quantadb_peers WHERE name = 'us'", qr/has not arrived yet/,
+	'its rows wait for the commands in the third');
 $p->heal;
-regions_agree('rows from before and after a command arrive in any order');
-$p->all_are('SELECT (SELECT sum(score + late) FROM app.posts), (SELECT sum(id) FROM app.by_hand)', '17.73456|6',
-	'none is rounded or lost');
+regions_agree('and then follow them');
+$p->all_are('SELECT sum(score + late) FROM app.posts', '17.73456', 'none is rounded or lost');
 
 # ---- another kind ----
 
 $p->sql('asia', "UPDATE app.posts SET title = 'second' WHERE id = 2");
 $p->sql('eu', "SELECT quantadb_change_kind('app.posts', 'home')");
-$p->sql('eu', 'ALTER TABLE app.posts ALTER title SET NOT NULL; ALTER TABLE app.posts RENAME late TO later');
-$p->refused('asia', 'DELETE FROM app.posts', qr/40001|its home is region "eu"/, 'as a home table, it takes any constraint');
+$p->migrate('eu', 'app', 'ALTER TABLE app.posts ALTER title SET NOT NULL; ALTER TABLE app.posts RENAME late TO later');
+$p->refused('asia', 'DELETE FROM app.posts', qr/40001|its home is region "eu"/, 'a table can become a home table');
 $p->sql('eu', "SELECT quantadb_change_kind('app.posts', 'latest', delete_wins => true)");
 $p->converge;
 $p->sql('asia', 'UPDATE app.posts SET later = 8');
@@ -155,6 +152,7 @@ $p->all_are('SELECT count(*) FROM quantadb_conflicts', '0', 'without a conflict'
 # ---- a command that fails in another region ----
 
 $p->sql_all("SELECT quantadb_share_schema('app', exclude => '{app.cache}')");
+$p->sql('eu', $begin, timeout => 300);
 $p->sql('us', 'SET quantadb.replicate_ddl = off; CREATE TABLE app.early (id int PRIMARY KEY)');
 $p->sql('eu', "CREATE TABLE app.early (id int PRIMARY KEY); INSERT INTO app.early VALUES (1); INSERT INTO app.users VALUES (3, 'behind')");
 my $error = "SELECT held_error FROM quantadb_peers WHERE name = 'eu'";
@@ -174,11 +172,12 @@ regions_agree('and can be skipped');
 $p->sql('asia', "SELECT quantadb_remove_peer('eu')");
 $p->sql('eu', "$as_owner $_") for "UPDATE users SET mail = 'long ' || mail", 'ALTER TABLE users ADD CHECK (length(mail) > 4)',
   'ALTER TABLE users RENAME mail TO address', "CREATE TABLE missed (id int PRIMARY KEY); INSERT INTO missed VALUES (1)", "INSERT INTO users VALUES (4, 'missed')";
+$p->sql('eu', $end, timeout => 300);
 $p->add_peer('asia', 'eu');
 $p->add_peer('eu', 'asia');
 regions_agree('a region fetches the commands that it has missed, even if its old rows violate one');
 $p->sql('asia', "SELECT quantadb_move_schema_home('app')");
-$p->sql('asia', "ALTER TABLE app.users ADD UNIQUE (id, address); DELETE FROM app.users WHERE id = 4");
+$p->migrate('asia', 'app', "ALTER TABLE app.users ADD UNIQUE (id, address); DELETE FROM app.users WHERE id = 4");
 regions_agree('the home of a schema can move');
 $p->all_are('SELECT schema_name, home, ddl FROM quantadb_shared_schemas', 'app|asia|t', 'the view shows it');
 

@@ -29,7 +29,7 @@ $p->sql_all(<<'SQL');
 CREATE ROLE visitor;
 CREATE SCHEMA app;
 CREATE TABLE app.users (id int PRIMARY KEY, name text UNIQUE);
-CREATE TABLE app.posts (id int PRIMARY KEY, title text, author int);
+CREATE TABLE app.posts (id int PRIMARY KEY, title text, author int, price numeric(5, 2));
 CREATE TABLE pages (url text PRIMARY KEY, slug text, views bigint NOT NULL);
 CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS $$
 	BEGIN UPDATE pages SET slug = md5(url) WHERE url = NEW.url; RETURN NULL; END $$;
@@ -53,6 +53,8 @@ sub backfill
 		UPDATE app.posts SET $column = 'none' WHERE $column IS NULL;
 		ALTER TABLE app.posts ALTER $column SET NOT NULL; COMMIT";
 }
+my ($begin, $end) = map { "SELECT quantadb_${_}_migration('app')" } qw(begin end);
+$p->sql('eu', $begin, timeout => 300);
 $p->sql('eu', backfill('slug'));
 $p->sql('eu', <<'SQL');
 CREATE EVENT TRIGGER a_protect ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION protect();
@@ -85,9 +87,6 @@ unlike(($p->sql_try('eu', 'CREATE TEMP TABLE t (); DROP TABLE t'))[2], qr/WARNIN
 $p->refused('eu', "CREATE TEMP TABLE t (); CREATE FUNCTION pg_temp.f() RETURNS int LANGUAGE sql RETURN 1; $_",
 	qr/uses a temporary object/, $_)
   for 'CREATE TABLE app.x (LIKE t)', 'CREATE TABLE app.x (k int DEFAULT pg_temp.f())';
-$p->refused('eu', "SET quantadb.replicate_ddl = $_;
-	ALTER TABLE app.posts ADD FOREIGN KEY (author) REFERENCES app.users NOT VALID",
-	qr/has not been validated/, "an unvalidated foreign key with replicate_ddl = $_") for qw(on off);
 is(($p->sql_try('us', $_))[0], 0, "outside the home: $_")
   for 'ALTER TABLE app.posts ADD IF NOT EXISTS title text',
   'CREATE UNIQUE INDEX IF NOT EXISTS posts_pkey ON app.posts (id)';
@@ -113,6 +112,26 @@ $first->do('COMMIT');
 $second->pg_result;
 regions_agree('the commands that waited are applied, with their rows in order');
 
+$reader->do('BEGIN; SELECT FROM app.posts');
+$p->sql('eu', $_, timeout => 300) for 'ALTER TABLE app.posts ALTER price TYPE numeric(7, 4)',
+  'ALTER TABLE app.letters RENAME TO mails', $end, 'UPDATE app.posts SET price = 1.2345',
+  "INSERT INTO pages VALUES ('/mark', NULL, 0)";
+$p->sql_becomes('us', 'SELECT count(*) FROM pages', 1, 'other schemas go on while a command waits for its lock');
+$reader->do('COMMIT');
+$p->converge;
+$p->all_are('SELECT DISTINCT price FROM app.posts', '1.2345', 'a later value is not rounded to the old type');
+
+# ---- local commands ----
+
+my $local = 'SET quantadb.replicate_ddl = off; ALTER TABLE';
+$p->refused('eu', "$local app.posts ADD FOREIGN KEY (author) REFERENCES app.users NOT VALID",
+	qr/has not been validated/, 'an unvalidated foreign key is refused');
+$p->sql('eu', "$local app.mails ADD n int; INSERT INTO app.mails VALUES (2)");
+$p->sql_becomes('us', 'SELECT held_table, held_error FROM quantadb_peers',
+	qr/^app.mails[|].*table "app.mails" has column "n"/, 'a held change has the present name of its table');
+$p->sql('us', "$local app.mails ADD n int");
+$p->converge;
+
 # ---- counters ----
 
 $p->cut('eu', 'us');
@@ -120,18 +139,19 @@ $p->sql('eu', "INSERT INTO pages VALUES ('/', NULL, 10)");
 $p->sql('us', "INSERT INTO pages VALUES ('/', NULL, 20)");
 $p->heal;
 $p->converge;
-$p->all_are('SELECT views FROM pages', '30', 'inserts add up although a trigger updates the new row');
+$p->all_are('SELECT sum(views) FROM pages', '30', 'inserts add up although a trigger updates the new row');
 
 # ---- a library that one region lacks ----
 
 my $library = $p->cluster('eu')->{dir} . '/only_here.so';
+$p->sql('eu', $begin, timeout => 300);
 $p->stop_changes('eu', 'us');
 symlink($p->sql('eu', "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'") . '/plpgsql.so', $library) or die $!;
 $p->sql('eu', "CREATE FUNCTION app.handler() RETURNS language_handler
 	LANGUAGE C AS '$library', 'plpgsql_call_handler'");
-$p->sql('eu', "INSERT INTO app.posts VALUES (3, 'later', NULL, '', '')");
+$p->sql('eu', "INSERT INTO pages VALUES ('/later', NULL, 0)");
 unlink($library) or die $!;
 $p->heal;
 $p->sql_becomes('us', $held, qr/could not access file/, 'the command is held');
-$p->sql_becomes('us', 'SELECT count(*) FROM app.posts', 3, 'and other tables go on');
+$p->sql_becomes('us', 'SELECT count(*) FROM pages', 3, 'and other schemas go on');
 done_testing();

@@ -1,4 +1,5 @@
 # Homes move between a region that has updated the extension and one that has not, and the workers of both keep running.
+# Migrations wait for both updates, and a sequence that release 0.5.0 has left without a range then gets one.
 use strict;
 use warnings;
 use QuantaOldScripts;
@@ -14,18 +15,30 @@ CREATE SEQUENCE numbers;
 SQL
 $p->add_peers;
 $p->sql_all("SELECT quantadb_share_schema('public', home => 'eu', ddl => true)");
-$p->sql('eu', 'INSERT INTO t (v) VALUES (1)');
+$p->sql('eu', "INSERT INTO t (v) VALUES (1); SELECT setval('numbers', 500000)");
 $p->converge;
 $p->sql('us', 'ALTER EXTENSION quantadb_multimaster UPDATE');
 $p->sql_becomes('us', 'SELECT peer, failure FROM quantadb_mm.schema_checks', 'eu|', 'an earlier peer is no failure');
 $p->sql_becomes('eu', 'SELECT compared_at IS NOT NULL FROM quantadb_peers', 't', 'whose worker compares the rows');
 
-my $move = "SELECT quantadb_move_schema_home('public')";
+my $move = "SELECT quantadb_move_home('t')";
 $p->sql('us', $move);
-$p->sql('us', "INSERT INTO t (v) VALUES (2); SELECT nextval('numbers')");
+$p->sql('us', 'INSERT INTO t (v) VALUES (2)');
 $p->sql('eu', $move);
-$p->sql('eu', 'INSERT INTO t (v) VALUES (3); ALTER EXTENSION quantadb_multimaster UPDATE');
+$p->sql('eu', 'INSERT INTO t (v) VALUES (3)');
+$p->refused('eu', $_, qr/outside a migration.*ALTER EXTENSION quantadb_multimaster UPDATE/s, "refused: $_")
+  for 'ALTER TABLE t ADD w int', 'CREATE TABLE u (id int)', 'DROP TABLE t';
+my $move_schema = "SELECT quantadb_move_schema_home('public')";
+$p->refused('us', $move_schema, qr/have no range .*public.numbers/, 'a schema stays while a sequence has no range');
+$p->sql('eu', 'ALTER EXTENSION quantadb_multimaster UPDATE');
 $p->converge;
 $p->all_are('SELECT sum(v), count(DISTINCT id) FROM t', '6|3', 'the home moves both ways');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal after the update');
+
+$p->migrate('eu', 'public', 'ALTER TABLE t ADD w bigint UNIQUE');
+$p->converge;
+my @numbers = $p->sql_all("SELECT nextval('numbers')");
+ok($numbers[0] != $numbers[1] && !(grep { $_ <= 500000 } @numbers), "a migration gives it new ranges: @numbers");
+$p->sql('us', $move_schema);
+is($p->sql('us', "INSERT INTO t (w) VALUES (nextval('numbers')) RETURNING w"), $numbers[1] + 1, 'and the schema moves');
 done_testing();

@@ -23,21 +23,21 @@ SQL
 $p->sql('us', 'ALTER SEQUENCE app.tickets MAXVALUE 2000 MINVALUE 1001 START 1001 RESTART');
 unlike(($p->sql_try('eu', "SELECT quantadb_share_schema('app', dry_run => true)"))[2], qr/computes its values/,
 	'the text of a default does not decide whether it draws from a sequence');
-$p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', ddl => true)", timeout => 300);
+$p->sql_all("SELECT quantadb_share_schema('app', home => 'eu', ddl => true, exclude => '{app.tickets}')",
+	timeout => 300);
 $p->converge;
 $p->sql('us', "SELECT quantadb_move_schema_home('app')");
 $p->sql('us', "SELECT nextval('app.tickets');" . join ';', map { "INSERT INTO app.$_ (v) VALUES (1)" } qw(a b c carts));
 $p->converge;
 $p->sql('eu', "SELECT quantadb_move_schema_home('app')");
-is(($p->sql_try('eu', "SELECT nextval('app.tickets')"))[1], 1, 'a sequence with other bounds stays where it is');
+is(($p->sql_try('eu', "SELECT nextval('app.tickets')"))[1], 1, 'an excluded sequence stays where it is');
 
 # ---- a copy of a table has a new sequence ----
 
-$p->sql('eu', 'BEGIN; CREATE TABLE app.a2 (id serial PRIMARY KEY, v int);
-	INSERT INTO app.a2 SELECT * FROM app.a; COMMIT');
-$p->sql('eu', $_) for 'CREATE TABLE app.b2 (id serial PRIMARY KEY, v int)', 'INSERT INTO app.b2 SELECT * FROM app.b',
-  'DROP TABLE app.b';
-$p->sql('eu', 'CREATE TABLE app.c2 (id serial PRIMARY KEY, v int UNIQUE); INSERT INTO app.c2 SELECT * FROM app.c');
+$p->migrate('eu', 'app', 'CREATE TABLE app.a2 (id serial PRIMARY KEY, v int); INSERT INTO app.a2 SELECT * FROM app.a',
+	'CREATE TABLE app.b2 (id serial PRIMARY KEY, v int)', 'INSERT INTO app.b2 SELECT * FROM app.b', 'DROP TABLE app.b',
+	"SELECT setval('app.b2_id_seq', max(id)) FROM app.b2",
+	'CREATE TABLE app.c2 (id serial PRIMARY KEY, v int UNIQUE); INSERT INTO app.c2 SELECT * FROM app.c');
 $p->converge;
 
 sub draws_next
@@ -47,14 +47,14 @@ sub draws_next
 	return is($p->sql('us', "SELECT nextval('${table}_id_seq') - max(id) FROM $table"), 1, $name);
 }
 draws_next('app.a2', 'another region continues beyond its rows in a new table');
-draws_next('app.b2', 'also in one that replaces a table in several transactions');
+draws_next('app.b2', 'also if the migration has set the sequence to the greatest key');
 $p->sql('us', "SELECT quantadb_move_home('app.c2')");
 draws_next('app.c2', 'and in one whose home it becomes');
 
 # ---- nothing renews the range of an owned table ----
 
-$p->sql('eu', 'ALTER TABLE app.carts RENAME v TO w');
-$p->sql('eu', 'CREATE TABLE app.bags (region text DEFAULT quantadb_local_region(), id serial, v int,
+$p->migrate('eu', 'app', 'ALTER TABLE app.carts RENAME v TO w',
+	'CREATE TABLE app.bags (region text DEFAULT quantadb_local_region(), id serial, v int,
 	PRIMARY KEY (region, id), UNIQUE (region, v))');
 $p->converge;
 $p->all_are("SELECT array_agg(max_value) FROM pg_sequences WHERE sequencename IN ('carts_id_seq', 'bags_id_seq')",

@@ -41,7 +41,7 @@ sub work_per_table
 {
 	my ($from, $to) = @_;
 
-	$p->sql('eu', join ';', map { "CREATE TABLE app.t$_ (id bigserial PRIMARY KEY)" } $from .. $to);
+	$p->migrate('eu', 'app', join ';', map { "CREATE TABLE app.t$_ (id bigserial PRIMARY KEY)" } $from .. $to);
 	$p->converge;
 	is($p->sql('eu', 'SELECT count(*) FROM quantadb_sequences'), $to, "$to sequences have a range");
 	return { map { $_ => $p->sql('eu', "SELECT count_work(\$\$$cases{$_}[0]\$\$, \$\$$cases{$_}[1]\$\$)") / $to }

@@ -1,4 +1,4 @@
-# With three regions, a command that stops writes and a purge also wait for the changes between the other two, and
+# With three regions, a migration and a purge also wait for the changes between the other two, and
 # the comparison of schemas names the region that differs.
 use strict;
 use warnings;
@@ -21,21 +21,21 @@ run('eu', "INSERT INTO app.payments VALUES (1, '10')");
 $p->converge;
 my $writers = QuantaPeerWriters->start($p, 'app');
 
-# ---- stopped writes ----
+# ---- migrations ----
 
 my $convert = 'ALTER TABLE app.payments ALTER amount TYPE int USING amount::int * 100';
 $p->stop_changes('us', 'ap');
 run('us', "INSERT INTO app.payments VALUES (2, '20')");
 $p->sql_becomes('eu', 'SELECT count(*) FROM app.payments', 2, 'a write has reached the home, but not the third region');
-$p->refused('eu', "SET quantadb.peer_timeout = '2s'; $convert", qr/(?:40001|55000): .*writes of all regions/s,
-	'so its column cannot be converted');
+$p->refused('eu', "SELECT quantadb_begin_migration('app', '2 s')", qr/55000: .* before all regions have delivered/,
+	'so no migration can begin');
 $p->heal;
 $p->converge;
-run('eu', $convert);
+$p->migrate('eu', 'app', $convert);
 for my $change ('RENAME id TO number', 'ADD CHECK (n > 0)', 'DROP number')
 {
 	$writers->advance;
-	run('eu', "ALTER TABLE app.events $change");
+	$p->migrate('eu', 'app', "ALTER TABLE app.events $change");
 }
 $p->converge;
 $p->all_are($payments, '(1,1000) (2,2000)', 'every region has converted each value once');
@@ -62,7 +62,7 @@ $p->all_are($payments, '(1,1) (2,2000)', 'and its key can be used again');
 
 my $differences = "SELECT string_agg(peer || ': ' || object, ', ' ORDER BY peer) FROM quantadb_compare_schemas()";
 my $cast = 'cast from character varying to app.mood';
-run('eu', 'CREATE CAST (varchar AS app.mood) WITH INOUT');
+$p->migrate('eu', 'app', 'CREATE CAST (varchar AS app.mood) WITH INOUT');
 $p->converge;
 $p->all_are($differences, '', 'the schemas are equal');
 run('ap', 'SET quantadb.replicate_ddl = off; DROP CAST (varchar AS app.mood)');

@@ -20,7 +20,7 @@ sub miss
 	$p->converge;
 	$p->back_up('us');
 	$p->sql_all('CREATE ROLE auditor');
-	$p->sql('eu', $migration);
+	$p->migrate('eu', 'app', $migration);
 	$p->converge;
 	return $p->restore('us');
 }
@@ -46,8 +46,8 @@ remove_eu();
 accepts_writes('it accepts writes after it has taken the home by force');
 $p->teardown;
 
-miss('BEGIN; GRANT USAGE ON SCHEMA app TO auditor; LOCK app.notes; CREATE TABLE app.next (id int PRIMARY KEY);
-	INSERT INTO app.next SELECT * FROM app.notes; DROP TABLE app.notes; ALTER TABLE app.next RENAME TO notes; COMMIT');
+miss('GRANT USAGE ON SCHEMA app TO auditor; CREATE TABLE app.next (id int PRIMARY KEY);
+	INSERT INTO app.next SELECT * FROM app.notes; DROP TABLE app.notes; ALTER TABLE app.next RENAME TO notes');
 $p->resync('us', $_) for qw(asia eu);
 $p->cluster('eu')->stop(1);
 remove_eu();
