@@ -2,10 +2,9 @@
  * wrong_clock.c
  *		For LD_PRELOAD: shift a server's wall clock by QDB_CLOCK_AHEAD seconds, which may be negative.
  *
- * If QDB_CLOCK_SWITCH names a file, the shift applies only while that exists.  Monotonic clocks are not affected.
+ * Monotonic clocks are not affected.
  */
 #define _GNU_SOURCE
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -17,13 +16,9 @@ clock_gettime(clockid_t clock, struct timespec *now)
 {
 	int			result = (int) syscall(SYS_clock_gettime, clock, now);
 	const char *ahead = getenv("QDB_CLOCK_AHEAD");
-	const char *file = getenv("QDB_CLOCK_SWITCH");
-	int			saved_errno = errno;
 
-	if (result == 0 && clock == CLOCK_REALTIME && ahead != NULL && (file == NULL || access(file, F_OK) == 0))
+	if (result == 0 && clock == CLOCK_REALTIME && ahead != NULL)
 		now->tv_sec += atol(ahead);
-	if (result == 0)
-		errno = saved_errno;
 	return result;
 }
 
