@@ -126,7 +126,10 @@ plan_query(QDB_PLANNER_PARAMS)
 
 	qdb_replace_setval(query);
 	plan = next_planner(QDB_PLANNER_ARGS);
-	qdb_refuse_emptied(plan->relationOids);
+
+	/* relationOids also has the tables that are only named by a constant of type regclass. */
+	if (plan->relationOids != NIL)
+		qdb_refuse_emptied(plan->rtable);
 	return plan;
 }
 

@@ -42,7 +42,7 @@ extern bool qdb_index_exists(const IndexStmt *statement);
 extern bool qdb_alters_nothing(const AlterTableStmt *statement);
 
 /* emptied.c */
-extern void qdb_refuse_emptied(const List *relations);
+extern void qdb_refuse_emptied(const List *range_table);
 extern void qdb_refuse_emptied_copy(const CopyStmt *statement);
 
 /* set_value.c */

@@ -27,8 +27,21 @@
 
 PG_FUNCTION_INFO_V1(qdb_sql_forget_plans);
 
+static bool
+has_relation(const List *range_table, Oid relid)
+{
+	ListCell   *cell;
+
+	foreach(cell, range_table)
+	{
+		if (lfirst_node(RangeTblEntry, cell)->relid == relid)
+			return true;
+	}
+	return false;
+}
+
 static void
-refuse_listed(Relation emptied, Snapshot snapshot, const List *relations)
+refuse_listed(Relation emptied, Snapshot snapshot, const List *range_table)
 {
 	SysScanDesc scan = systable_beginscan(emptied, InvalidOid, false, snapshot, 0, NULL);
 	HeapTuple	tuple;
@@ -38,7 +51,7 @@ refuse_listed(Relation emptied, Snapshot snapshot, const List *relations)
 		bool		isnull;
 		Oid			relid = DatumGetObjectId(heap_getattr(tuple, 1, RelationGetDescr(emptied), &isnull));
 
-		if (list_member_oid(relations, relid))
+		if (has_relation(range_table, relid))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("cannot use shared table \"%s\" until its rows have been copied", get_rel_name(relid)),
@@ -58,9 +71,9 @@ is_exempt(void)
 
 /* The caller has locked the relations.  Its snapshot can be from before the lock, or from before the copy. */
 void
-qdb_refuse_emptied(const List *relations)
+qdb_refuse_emptied(const List *range_table)
 {
-	Oid			schema = relations != NIL ? get_namespace_oid(QDB_MM_SCHEMA, true) : InvalidOid;
+	Oid			schema = range_table != NIL ? get_namespace_oid(QDB_MM_SCHEMA, true) : InvalidOid;
 	Oid			relid = OidIsValid(schema) ? get_relname_relid("emptied", schema) : InvalidOid;
 	Relation	emptied;
 
@@ -68,9 +81,9 @@ qdb_refuse_emptied(const List *relations)
 		return;
 	if (emptied->rd_rel->relkind == RELKIND_RELATION && RelationGetNumberOfBlocks(emptied) > 0 && qdb_has_multimaster())
 	{
-		refuse_listed(emptied, SnapshotSelf, relations);
+		refuse_listed(emptied, SnapshotSelf, range_table);
 		if (ActiveSnapshotSet())
-			refuse_listed(emptied, GetActiveSnapshot(), relations);
+			refuse_listed(emptied, GetActiveSnapshot(), range_table);
 	}
 	relation_close(emptied, AccessShareLock);
 }
@@ -81,9 +94,10 @@ qdb_refuse_emptied_copy(const CopyStmt *statement)
 {
 	if (statement->relation != NULL && !statement->is_from && OidIsValid(get_namespace_oid(QDB_MM_SCHEMA, true)))
 	{
-		Oid			relid = RangeVarGetRelid(statement->relation, AccessShareLock, true);
+		RangeTblEntry *entry = makeNode(RangeTblEntry);
 
-		qdb_refuse_emptied(OidIsValid(relid) ? list_make1_oid(relid) : NIL);
+		entry->relid = RangeVarGetRelid(statement->relation, AccessShareLock, true);
+		qdb_refuse_emptied(list_make1(entry));
 	}
 }
 
