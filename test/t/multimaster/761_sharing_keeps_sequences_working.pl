@@ -21,7 +21,7 @@ SQL
 my $said = ($p->sql_try('eu', "SELECT * FROM quantadb_share_schema('public', dry_run => true)"))[2];
 like($said, $_, "the dry run says $_") for qr/own ranges: .*public.revisions_id_seq.*public.numbers, public.down/,
   qr/"code" .* computes its values/, qr/cycles, so public.wheel must be changed/, qr/public.nearly can run out/;
-$p->sql_all('ALTER TABLE invoices DROP big');
+$p->sql_all('ALTER TABLE invoices DROP big; DROP SEQUENCE nearly');
 my $share = "SELECT quantadb_share_schema('public', home => 'eu', ddl => true, exclude => '{%s}')";
 $p->refused('eu', sprintf($share, $_->[0]), qr/cannot share sequence public.$_->[1],.*HINT.*"exclude"/s,
 	"sequence $_->[1] can have no range")
