@@ -1,0 +1,88 @@
+# MigrationsCheck.pm
+#	What must hold after each round of MigrationsChaos.pm, judged from what the clients were told.
+package MigrationsCheck;
+
+use strict;
+use warnings;
+use HomesCheck;
+use List::Util qw(uniq);
+use MigrationsLoad;
+use Test::More;
+
+my $allowed = qr/^(?:ok$|void$|unknown$|40001|40P01|55P03|55000|25006|57P0.)/;
+my $kinds = 'SELECT relation::text, kind, counters, delete_wins FROM quantadb_shared_tables ORDER BY 1';
+
+sub new
+{
+	my ($class, $p, $load) = @_;
+	return bless { p => $p, load => $load, kinds => $p->sql(($p->regions)[0], $kinds), seen => {} }, $class;
+}
+
+# How often each write is in the histories that a query returns.
+sub count_writes
+{
+	my ($self, $region, $query) = @_;
+	my %count;
+	$count{$_}++ for $self->{p}->sql($region, $query) =~ /(\d+)/g;
+	return \%count;
+}
+
+sub check_writes
+{
+	my ($self, $region) = @_;
+	my $stored = $self->count_writes($region,
+		join(' UNION ALL ', map { "SELECT history FROM app.$_" } MigrationsLoad::tables()));
+	my $reported = $self->count_writes($region, "SELECT lost_row -> 'history' FROM quantadb_conflicts");
+	my (@lost, @phantoms);
+	for ($self->{load}->outcomes($self->{p}->regions))
+	{
+		my ($w, $outcome) = @$_;
+		my $found = $stored->{$w} || $reported->{$w};
+		push @lost, $w if $outcome eq 'ok' && !$found;
+		push @phantoms, "$w: $outcome" if $outcome !~ /^(?:ok|unknown)$/ && $found;
+	}
+	HomesCheck::none("every acknowledged write is in $region, overwritten or reported", @lost);
+	HomesCheck::none('no refused write is there', @phantoms);
+	HomesCheck::none('no deleted row is back', grep { $stored->{$_} > 1 } sort keys %$stored);
+	return;
+}
+
+# Returns the conflicts that are new since the last call, apart from those that the clients cause.
+sub new_reports
+{
+	my ($self) = @_;
+	return grep { !$self->{seen}{$_}++ } map { split /\n/ } $self->{p}->sql_all(q{
+		SELECT table_name, key, lost_region, lost_row, won_region, won_row FROM quantadb_conflicts
+		WHERE table_name !~ 'drafts' OR won_row IS NULL OR won_row -> 'history' @> (lost_row -> 'history')});
+}
+
+# The clients must be paused, and the regions must have caught up.
+sub judge
+{
+	my ($self, $may_report) = @_;
+	my $p = $self->{p};
+	my ($first, @others) = $p->regions;
+	$self->check_writes($_) for $p->regions;
+	my @reports = $self->new_reports;
+	if ($may_report) { note(scalar(@reports), ' rows are reported as lost') }
+	else { HomesCheck::none('nothing was lost, and nothing is reported', @reports) }
+	$p->all_are("SELECT sum(views) - (SELECT count(*) FROM app.events WHERE what = 'view') FROM app.pages", 0,
+		'each view was counted once');
+	$p->all_are($kinds, $self->{kinds}, 'each name has kept its kind and options');
+	my $dump = $p->dump_schema($first, 'app');
+	is_deeply($p->dump_schema($_, 'app'), $dump, "$_ has the definitions and rows of $first") for @others;
+	return;
+}
+
+sub judge_clients
+{
+	my ($self) = @_;
+	my @outcomes = map { $_->[1] } $self->{load}->outcomes($self->{p}->regions);
+	my %counts;
+	$counts{s/ .*//r}++ for @outcomes;
+	note(join(', ', map { "$counts{$_} $_" } sort keys %counts));
+	HomesCheck::none('clients see only the documented errors', uniq(grep { !/$allowed/ } @outcomes));
+	return;
+}
+
+1;
