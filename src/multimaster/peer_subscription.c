@@ -195,7 +195,8 @@ attach(const char *conninfo, const Tag *tag, char **err)
 {
 	XLogRecPtr	received = applies_peer ? replorigin_session_get_progress(false) : InvalidXLogRecPtr;
 	char	   *query = psprintf("SET quantadb_mm.received = '%X/%X'; SELECT quantadb_mm.attach(%s, %s)",
-								 LSN_FORMAT_ARGS(received), quote_literal_cstr(tag->slot), quote_literal_cstr(tag->remote));
+								 LSN_FORMAT_ARGS(received), quote_literal_cstr(tag->slot),
+								 quote_literal_cstr(tag->remote));
 	char	   *chosen = NULL;
 	QdbPeerError error;
 	PGconn	   *conn;

@@ -262,7 +262,7 @@ run "a_held_delete_is_retried_alone" violated "-DINSERTS=1 -DNO_PREFIX"
 run "a_move_before_the_deletes" violated "-DINSERTS=1 -DMOVES=1 -DEARLY_MOVE"
 
 model=declared_migration
-short=-DENTRIES=2
+short="-DENTRIES=2"
 run "declared_migration" holds "-DLOSS=0"
 if [ "$mode" = full ]; then
 	run "declared_migration_without_a_mirror" holds "-DLOSS=2"

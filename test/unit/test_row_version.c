@@ -442,7 +442,9 @@ overflows(int64_t initial, int64_t ours, int64_t theirs)
 static void
 a_merge_notices_exactly_the_sums_out_of_range(void)
 {
-	const int64_t values[] = {INT64_MIN, INT64_MIN + 1, INT64_MIN / 2, -1, 0, 1, INT64_MAX / 2 + 1, INT64_MAX - 1, INT64_MAX};
+	const int64_t values[] = {
+		INT64_MIN, INT64_MIN + 1, INT64_MIN / 2, -1, 0, 1, INT64_MAX / 2 + 1, INT64_MAX - 1, INT64_MAX
+	};
 	const int	n = (int) (sizeof(values) / sizeof(values[0]));
 
 	for (int i = 0; i < n * n * n; i++)
