@@ -112,6 +112,7 @@ COMMENT ON FUNCTION quantadb_mm.marked_sequences IS 'the local sequence of each 
 -- other region's range, from a dump with data or because the numbers were equal, can draw all of it.
 CREATE FUNCTION quantadb_mm.fill_marks(marks jsonb, number int) RETURNS jsonb
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT quantadb_mm.lock_key('quantadb_mm.log', 0, exclusive => false, wait => true);		-- see fetch_log()
 	SELECT coalesce(jsonb_agg(mark || jsonb_build_object('used', greatest(quantadb_mm.used_position(sequence, $2),
 		CASE WHEN is_number THEN quantadb_mm.stored_position(relation, mark ->> 'column', b.sign, $2) END,
 		CASE WHEN b.number IS NULL THEN greatest(quantadb_mm.drawn(sequence), 0) +
@@ -125,6 +126,7 @@ COMMENT ON FUNCTION quantadb_mm.fill_marks IS 'add the positions beyond which th
 
 CREATE FUNCTION quantadb_mm.pass_marks(marks jsonb) RETURNS void
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT quantadb_mm.lock_key('quantadb_mm.log', 0, exclusive => false, wait => true);		-- see fetch_log()
 	SELECT quantadb_mm.place_sequence(sequence, used) FROM (
 		SELECT sequence, max((mark ->> 'used')::numeric) FROM quantadb_mm.marked_sequences(marks) GROUP BY 1 ORDER BY 1
 	) m (sequence, used)

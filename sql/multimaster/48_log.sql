@@ -187,7 +187,11 @@ BEGIN
 	SELECT e INTO entry FROM unnest(ahead) peer,
 		quantadb_mm.ask(peer, format('SELECT quantadb_mm.log_entry(%L, %s)', schema, s.position + 1), 10000) e
 	WHERE e IS NOT NULL LIMIT 1;
-	IF entry IS NOT NULL THEN
+
+	-- A restored region gets its next peer meanwhile, which reads the sequences and tables that an entry can drop.
+	IF entry IS NOT NULL AND NOT quantadb_mm.lock_key('quantadb_mm.log', 0, exclusive => true, wait => false) THEN
+		PERFORM quantadb_mm.postpone(s.key, 'a peer is being added', '1 s');
+	ELSIF entry IS NOT NULL THEN
 		OPEN messages NO SCROLL FOR
 			SELECT ahead[1], '', 'l'::"char", s.key, 'home', NULL::bytea, entry || '{"fetched": true}', 0::bigint;
 		PERFORM quantadb_mm.apply_all(messages);
