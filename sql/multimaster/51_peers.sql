@@ -251,15 +251,16 @@ COMMENT ON FUNCTION quantadb_mm.check_subscriber IS
 	'raise an error unless this database can take the slot of its region on a peer';
 
 -- A new slot lacks the peer's earlier changes, moves and DDL.  That DDL can drop or replace a table, and a region that
--- has been restored or removed has no fence for it.
+-- has been restored or removed has no fence for it.  Only a restored home can have rows that the others never had.
 CREATE FUNCTION quantadb_mm.rejoin_homes(peer text, theirs jsonb, restored bool) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	INSERT INTO quantadb_mm.homes (name, region, term, filled)
 	SELECT key, p ->> 'region', p ->> 'term', true
 	FROM quantadb_mm.schemas, quantadb_mm.schema_key(name) key, LATERAL (SELECT theirs -> 'homes' -> key) h (p)
 	WHERE p IS NOT NULL ON CONFLICT DO NOTHING;
-	SELECT count(quantadb_mm.require_copy(name, restored AND name NOT LIKE 'schema %')) FROM quantadb_mm.homes
-	WHERE region = peer OR restored OR name LIKE 'schema %';
+	SELECT count(quantadb_mm.require_copy(name,
+		restored AND region = quantadb_mm.region_name() AND name NOT LIKE 'schema %'))
+	FROM quantadb_mm.homes WHERE region = peer OR restored OR name LIKE 'schema %';
 	UPDATE quantadb_mm.tables t SET awaits = awaits || jsonb_build_object(s.key, peer)
 	FROM quantadb_mm.active_schemas s JOIN quantadb_mm.due_copies d ON d.name = s.key
 	WHERE (theirs -> 'homes' -> s.key ->> 'position')::bigint > s.position
