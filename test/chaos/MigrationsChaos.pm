@@ -163,14 +163,14 @@ sub lose
 	return $self->crash($region);
 }
 
-# A refusal names the region that can have later changes.
+# A refusal names the region that can have later changes.  Returns whether there was a home to move.
 sub force_homes_from
 {
 	my ($self, $region) = @_;
 	my $p = $self->{p};
 	my ($heir, $other) = $self->shuffled_others($region);
 	my $has_users = $p->sql($heir, "SELECT home FROM quantadb_shared_tables WHERE relation = 'app.users'::regclass");
-	return if $region ne $self->{home} && $region ne $has_users;
+	return 0 if $region ne $self->{home} && $region ne $has_users;
 	my $force = $region eq $self->{home} ? "SELECT quantadb_move_schema_home('app', force => true)"
 	  : "SELECT quantadb_move_home('app.users', force => true)";
 	if (!eval { $self->operate($heir, $force); 1 })
@@ -179,7 +179,7 @@ sub force_homes_from
 		$self->operate($heir = $other, $force);
 	}
 	$self->{home} = $heir if $region eq $self->{home};
-	return;
+	return 1;
 }
 
 sub remove
@@ -221,6 +221,7 @@ sub back_up
 	return $self->let_write;
 }
 
+# A resynchronization would make the peers forget which of them has the later changes, so the homes move first.
 sub restore
 {
 	my ($self, $region) = @_;
@@ -231,11 +232,12 @@ sub restore
 	$p->restore($region);
 	$p->heal;
 	$self->let_write;
+	my $forced = $self->force_homes_from($region);
 	$self->operate($region, "SELECT quantadb_resync_peer('$_')") for $self->shuffled_others($region);
-	return $self->force_homes_from($region);
+	return $forced;
 }
 
-# ---- rounds: each ends with three healthy regions, and returns whether a write may have been lost ----
+# ---- rounds: each ends with three healthy regions, and returns whether it has forced a move ----
 
 # The home lacks writes of a peer.  If the first call did not refuse, they would arrive after the copies.
 sub behind
@@ -289,11 +291,11 @@ sub restored
 	$self->begin_migration;
 	$self->back_up($region) if $when eq 'during';
 	$within ? $self->run_some_steps : $self->end_migration;
-	$self->restore($region);
-	return 0 if !$within;
+	my $forced = $self->restore($region);
+	return $forced if !$within;
 	$self->operate($self->{home}, $begin);
 	$self->end_migration;
-	return 0;
+	return $forced;
 }
 
 # The old home goes on writing while it is cut off, but runs no further command.
@@ -320,12 +322,12 @@ sub replaced
 	my ($region) = $whom eq 'home' ? $self->{home} : $self->shuffled_others($self->{home});
 	$self->begin_migration if $whom eq 'home';
 	$self->lose($region);
-	$self->force_homes_from($region);
+	my $forced = $self->force_homes_from($region);
 	$self->remove($region);
 	$whom eq 'home' ? $self->operate($self->{home}, $begin) : $self->begin_migration;
 	$self->end_migration;
 	$self->set_up_again($region);
-	return 0;
+	return $forced;
 }
 
 # The migration has drained the region, which then misses the rest of it.
@@ -365,11 +367,11 @@ sub round
 	$self->tell_of("==== $name");
 	$self->operate($self->{random}->pick($p->regions), "SELECT quantadb_move_home('app.users')");
 	$self->let_write;
-	my $may_report = ($rounds{$name} // die "there is no round \"$name\"")->($self);
+	my $forced = ($rounds{$name} // die "there is no round \"$name\"")->($self);
 	$load->await_outcomes(10, qr/^ok/);
 	$load->pause($p->regions);
 	$p->converge(120);
-	subtest($name => sub { $self->{check}->judge($may_report) });
+	subtest($name => sub { $self->{check}->judge($forced, $name eq 'home_returns') });
 	return $load->resume($p->regions);
 }
 

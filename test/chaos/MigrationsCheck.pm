@@ -27,21 +27,26 @@ sub count_writes
 	return \%count;
 }
 
+# Only the clients' own conflicts, and the rounds that are allowed to, may have displaced a write.
 sub check_writes
 {
-	my ($self, $region) = @_;
+	my ($self, $region, $may_lose) = @_;
 	my $stored = $self->count_writes($region,
 		join(' UNION ALL ', map { "SELECT history FROM app.$_" } MigrationsLoad::tables()));
 	my $reported = $self->count_writes($region, "SELECT lost_row -> 'history' FROM quantadb_conflicts");
-	my (@lost, @phantoms);
+	my $contested = $self->count_writes($region,
+		"SELECT lost_row -> 'history' FROM quantadb_conflicts WHERE table_name ~ 'drafts'");
+	my (@lost, @displaced, @phantoms);
 	for ($self->{load}->outcomes($self->{p}->regions))
 	{
 		my ($w, $outcome) = @$_;
 		my $found = $stored->{$w} || $reported->{$w};
 		push @lost, $w if $outcome eq 'ok' && !$found;
+		push @displaced, $w if $reported->{$w} && !$stored->{$w} && !$contested->{$w} && !$self->{displaced}{$w}++;
 		push @phantoms, "$w: $outcome" if $outcome !~ /^(?:ok|unknown)$/ && $found;
 	}
 	HomesCheck::none("every acknowledged write is in $region, overwritten or reported", @lost);
+	HomesCheck::none('no write has been displaced', @displaced) if !$may_lose;
 	HomesCheck::none('no refused write is there', @phantoms);
 	HomesCheck::none('no deleted row is back', grep { $stored->{$_} > 1 } sort keys %$stored);
 	return;
@@ -56,15 +61,16 @@ sub new_reports
 		WHERE table_name !~ 'drafts' OR won_row IS NULL OR won_row -> 'history' @> (lost_row -> 'history')});
 }
 
-# The clients must be paused, and the regions must have caught up.
+# The clients must be paused, and the regions must have caught up.  The copies after a forced move report all rows
+# that differ, even if they are only outdated.
 sub judge
 {
-	my ($self, $may_report) = @_;
+	my ($self, $forced, $may_lose) = @_;
 	my $p = $self->{p};
 	my ($first, @others) = $p->regions;
-	$self->check_writes($_) for $p->regions;
+	$self->check_writes($_, $may_lose) for $p->regions;
 	my @reports = $self->new_reports;
-	if ($may_report) { note(scalar(@reports), ' rows are reported as lost') }
+	if ($forced) { note(scalar(@reports), ' rows are reported as lost') }
 	else { HomesCheck::none('nothing was lost, and nothing is reported', @reports) }
 	$p->all_are("SELECT sum(views) - (SELECT count(*) FROM app.events WHERE what = 'view') FROM app.pages", 0,
 		'each view was counted once');

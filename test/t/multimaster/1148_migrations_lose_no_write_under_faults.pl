@@ -1,6 +1,6 @@
 # Three regions write while declared migrations copy and drop columns and rebuild tables, and while regions crash, are
 # cut off, restored, removed and added again.  Every acknowledged write is present, overwritten or reported, and
-# nothing is reported unless it was lost.
+# only a forced move reports anything.
 # QUANTADB_SEED repeats the choices of an earlier run.  QUANTADB_ROUNDS names the rounds; by default, each runs once.
 use strict;
 use warnings;
