@@ -101,11 +101,20 @@ sub copy_schema
 	return $self->psql($to, $self->pg_dump($from, qw(--schema-only --no-publications --no-subscriptions)));
 }
 
-# These two start a command of each framework at the same time.
+# This and launch_visits() start a command of each framework at the same time.
 sub launch_migrations
 {
 	my ($self, $region) = @_;
 	return ($self->launch($region, 'django', 'migrate'), $self->launch($region, 'rails', 'db:migrate'));
+}
+
+# Calls quantadb_begin_migration() or quantadb_end_migration() for the schemas of both frameworks.
+sub declare
+{
+	my ($self, $region, $step) = @_;
+	$self->{p}->sql($region, "SELECT quantadb_${step}_migration('$_', timeout => '5 min')", timeout => 400)
+	  for qw(public forum);
+	return;
 }
 
 sub launch_visits
