@@ -21,31 +21,34 @@ sub new
 # How often each write is in the histories that a query returns.
 sub count_writes
 {
-	my ($self, $region, $query) = @_;
+	my ($self, $query, @regions) = @_;
 	my %count;
-	$count{$_}++ for $self->{p}->sql($region, $query) =~ /(\d+)/g;
+	$count{$_}++ for map { $self->{p}->sql($_, $query) =~ /(\d+)/g } @regions;
 	return \%count;
 }
 
 # Only the clients' own conflicts, and the rounds that are allowed to, may have displaced a write.
 sub check_writes
 {
-	my ($self, $region, $may_lose) = @_;
-	my $stored = $self->count_writes($region,
-		join(' UNION ALL ', map { "SELECT history FROM app.$_" } MigrationsLoad::tables()));
-	my $reported = $self->count_writes($region, "SELECT lost_row -> 'history' FROM quantadb_conflicts");
-	my $contested = $self->count_writes($region,
-		"SELECT lost_row -> 'history' FROM quantadb_conflicts WHERE table_name ~ 'drafts'");
+	my ($self, $may_lose) = @_;
+	my @regions = $self->{p}->regions;
+	my $stored = $self->count_writes(join(' UNION ALL ', map { "SELECT history FROM app.$_" } MigrationsLoad::tables()),
+		$regions[0]);
+	my $conflicts = "SELECT lost_row -> 'history' FROM quantadb_conflicts";
+	$self->{displaced}{$_} = 1 for keys %{ $self->count_writes("$conflicts WHERE table_name ~ 'drafts'", @regions) };
+
+	# A region that is set up again gets no earlier reports about home tables, so the operator keeps them.
+	my $reported = $self->{reported} = { %{ $self->{reported} // {} }, %{ $self->count_writes($conflicts, @regions) } };
 	my (@lost, @displaced, @phantoms);
-	for ($self->{load}->outcomes($self->{p}->regions))
+	for ($self->{load}->outcomes(@regions))
 	{
 		my ($w, $outcome) = @$_;
 		my $found = $stored->{$w} || $reported->{$w};
 		push @lost, $w if $outcome eq 'ok' && !$found;
-		push @displaced, $w if $reported->{$w} && !$stored->{$w} && !$contested->{$w} && !$self->{displaced}{$w}++;
+		push @displaced, $w if $reported->{$w} && !$stored->{$w} && !$self->{displaced}{$w}++;
 		push @phantoms, "$w: $outcome" if $outcome !~ /^(?:ok|unknown)$/ && $found;
 	}
-	HomesCheck::none("every acknowledged write is in $region, overwritten or reported", @lost);
+	HomesCheck::none('every acknowledged write is present, overwritten or reported', @lost);
 	HomesCheck::none('no write has been displaced', @displaced) if !$may_lose;
 	HomesCheck::none('no refused write is there', @phantoms);
 	HomesCheck::none('no deleted row is back', grep { $stored->{$_} > 1 } sort keys %$stored);
@@ -68,7 +71,7 @@ sub judge
 	my ($self, $forced, $may_lose) = @_;
 	my $p = $self->{p};
 	my ($first, @others) = $p->regions;
-	$self->check_writes($_, $may_lose) for $p->regions;
+	$self->check_writes($may_lose);
 	my @reports = $self->new_reports;
 	if ($forced) { note(scalar(@reports), ' rows are reported as lost') }
 	else { HomesCheck::none('nothing was lost, and nothing is reported', @reports) }
