@@ -9,7 +9,8 @@ use List::Util qw(uniq);
 use MigrationsLoad;
 use Test::More;
 
-my $allowed = qr/^(?:ok$|void$|unknown$|40001|40P01|55P03|55000|25006|57P0.)/;
+# A region that replays missed commands commits each on its own, so a table or a column can be missing meanwhile.
+my $allowed = qr/^(?:ok$|void$|unknown$|40001|40P01|55P03|55000|25006|57P0.|42P01|42703)/;
 my $kinds = 'SELECT relation::text, kind, counters, delete_wins FROM quantadb_shared_tables ORDER BY 1';
 
 sub new

@@ -10,6 +10,7 @@ CREATE FUNCTION work(action text, w bigint, n int) RETURNS bool LANGUAGE plpgsql
 DECLARE
 	here text := public.quantadb_local_region();
 	k int := 1 + n % 5;
+	waits bool := EXISTS (SELECT FROM quantadb_mm.active_schemas WHERE migration IS NOT NULL AND home <> here);
 BEGIN
 	CASE action
 	WHEN 'note' THEN INSERT INTO app.notes (region, history) VALUES (here, ARRAY[w]);
@@ -30,6 +31,9 @@ BEGIN
 	WHEN 'order' THEN INSERT INTO app.orders (history) VALUES (ARRAY[w]);
 	END CASE;
 	RETURN FOUND;
+EXCEPTION WHEN unique_violation THEN
+	-- Outside the home, a new sequence stays at its start until the migration ends.  The index objects first.
+	RAISE USING ERRCODE = CASE WHEN waits THEN '55000' ELSE SQLSTATE END, MESSAGE = SQLERRM;
 END
 $$;
 
