@@ -31,6 +31,12 @@ extern QdbSharedBackup *qdb_shared_backup;
 extern void qdb_backup_tick(void);
 extern const char *qdb_backup_why_not_idle(void);
 
+/* ---- standby.c ---- */
+extern bool qdb_standby_streams(uint64 member);
+
+/* Returns NULL if no other member with data is fit.  The member with the ID "failed" comes last. */
+extern const QdbMember *qdb_choose_backup_standby(bool (*is_fit) (uint64 member), uint64 failed);
+
 /* ---- verify.c ---- */
 
 /* A running verification is stopped unless "primary" is set.  None begins unless "may_start" is. */

@@ -204,7 +204,6 @@ report_results(void)
 static bool
 is_good_source(uint64 member)
 {
-	const QdbPeer *peer = qdb_mesh_peer(member);
 	const QdbProblemReport *report = qdb_copy_problem_report(member);
 	QdbProblem	problem;
 
@@ -214,31 +213,15 @@ is_good_source(uint64 member)
 			problem.kind == QDB_PROBLEM_REPLAY_LAG)
 			return false;
 	}
-	return qdb_peer_connected(peer) && strcmp(peer->state, "replica") == 0;
-}
-
-static const QdbMember *
-choose_source(uint64 failed)
-{
-	const QdbMember *self = qdb_self_member();
-	const QdbMember *standbys[QDB_MAX_MEMBERS];
-	int			n = 0;
-	int			chosen;
-
-	for (uint32 i = 0; self != NULL && i < qdb_co.state->nmembers; i++)
-	{
-		if (qdb_co.state->members[i].id != self->id && is_good_source(qdb_co.state->members[i].id))
-			standbys[n++] = &qdb_co.state->members[i];
-	}
-	chosen = n > 0 ? qdb_choose_verifier(standbys, n, self->region, failed) : -1;
-	return chosen >= 0 ? standbys[chosen] : NULL;
+	return qdb_standby_streams(member);
 }
 
 /* The command gets the address of a standby from which it can read.  After a failure, that is another one. */
 static void
 start_backup(void)
 {
-	const QdbMember *standby = choose_source(known_backups().failures > 0 ? offered_standby : 0);
+	uint64		failed = known_backups().failures > 0 ? offered_standby : 0;
+	const QdbMember *standby = qdb_choose_backup_standby(is_good_source, failed);
 	const char *arguments[] = {"", "", NULL};
 
 	offered_standby = standby != NULL ? standby->id : 0;

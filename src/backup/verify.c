@@ -88,14 +88,6 @@ note_result(bool success, const char *text)
 }
 
 static bool
-is_ready(uint64 member)
-{
-	const QdbPeer *peer = qdb_mesh_peer(member);
-
-	return qdb_peer_connected(peer) && peer->level != 0 && strcmp(peer->state, "replica") == 0;
-}
-
-static bool
 can_be_asked(uint64 member)
 {
 	for (int i = 0; i < ndeclined; i++)
@@ -103,35 +95,20 @@ can_be_asked(uint64 member)
 		if (declined[i] == member)
 			return false;
 	}
-	return member != qdb_co.self.member;
+	return ndeclined < lengthof(declined);
 }
 
-static const QdbMember *
-choose_standby(bool must_be_ready)
+static bool
+is_ready(uint64 member)
 {
-	const QdbMember *self = qdb_self_member();
-	const QdbMember *standbys[QDB_MAX_MEMBERS];
-	int			n = 0;
-	int			chosen;
-
-	if (self == NULL || ndeclined == lengthof(declined))
-		return NULL;
-	for (uint32 i = 0; i < qdb_co.state->nmembers; i++)
-	{
-		const QdbMember *member = &qdb_co.state->members[i];
-
-		if (can_be_asked(member->id) && (!must_be_ready || is_ready(member->id)))
-			standbys[n++] = member;
-	}
-	chosen = n > 0 ? qdb_choose_verifier(standbys, n, self->region, failed_member) : -1;
-	return chosen >= 0 ? standbys[chosen] : NULL;
+	return can_be_asked(member) && qdb_standby_streams(member);
 }
 
 /* After a failover or a wake, a verification can be due before any standby has reported that it streams. */
 static bool
 awaits_standby(void)
 {
-	if (choose_standby(false) == NULL)
+	if (qdb_choose_backup_standby(can_be_asked, failed_member) == NULL)
 		return false;
 	if (awaiting_since_us == 0)
 	{
@@ -144,7 +121,7 @@ awaits_standby(void)
 static void
 start_verification(void)
 {
-	const QdbMember *standby = choose_standby(true);
+	const QdbMember *standby = qdb_choose_backup_standby(is_ready, failed_member);
 
 	if (standby == NULL && awaits_standby())
 		return;
