@@ -23,6 +23,8 @@ typedef struct QdbSharedBackup
 {
 	bool		requested;		/* by quantadb_backup(), and not yet started */
 	bool		running;		/* or its result is being recorded */
+	uint64		copies_begun;	/* see database_copies.c */
+	uint64		copies_ended;
 } QdbSharedBackup;
 
 extern QdbSharedBackup *qdb_shared_backup;
@@ -30,6 +32,9 @@ extern QdbSharedBackup *qdb_shared_backup;
 /* ---- coordinator.c ---- */
 extern void qdb_backup_tick(void);
 extern const char *qdb_backup_why_not_idle(void);
+
+/* ---- database_copies.c ---- */
+extern void qdb_count_database_copies(void);
 
 /* ---- standby.c ---- */
 extern bool qdb_standby_streams(uint64 member);

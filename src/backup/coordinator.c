@@ -49,6 +49,7 @@ static QdbJob job;
 static int64 started_us;
 static StopReason stopped;
 static uint64 offered_standby;	/* to the latest command; 0: none */
+static uint64 copies_before;	/* of databases, that had ended when it started */
 
 /* The latest success, and the latest failure after it. */
 static QdbCmdBackup last_success;
@@ -234,9 +235,23 @@ start_backup(void)
 	started_us = qdb_co.now_us;
 	stopped = NOT_STOPPED;
 	needed = false;
+	SpinLockAcquire(&qdb_shared->mutex);
+	copies_before = qdb_shared_backup->copies_ended;
+	SpinLockRelease(&qdb_shared->mutex);
 	if (!qdb_start_job(&job, "quantadb backup", qdb_backup_command))
 		note_result(false, psprintf("could not start the backup command: %m"));
 	job.arguments = NULL;
+}
+
+static bool
+overlaps_copy(void)
+{
+	bool		overlaps;
+
+	SpinLockAcquire(&qdb_shared->mutex);
+	overlaps = qdb_shared_backup->copies_begun != copies_before;
+	SpinLockRelease(&qdb_shared->mutex);
+	return overlaps;
 }
 
 /* A command that is stopped may exit with 0 although its backup is incomplete. */
@@ -247,6 +262,8 @@ finish_backup(int status)
 
 	if (stopped == STOPPED_BY_TIMEOUT)
 		note_result(false, psprintf("backup command was stopped after %.0f s by quantadb.backup_timeout", seconds));
+	else if (stopped == NOT_STOPPED && status == 0 && overlaps_copy())
+		note_result(false, "backup is unreliable because a database was copied or moved while it ran");
 	else if (stopped == NOT_STOPPED && status == 0)
 		note_result(true, psprintf("backup completed in %.1f s", seconds));
 	else if (stopped == NOT_STOPPED && qdb_may_write())

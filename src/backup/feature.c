@@ -128,6 +128,7 @@ static const QdbCoordinatorPart coordinator_part = {
 
 const QdbFeature qdb_backup_feature = {
 	.define_settings = define_settings,
+	.install = qdb_count_database_copies,
 	.shmem_request = shmem_request,
 	.shmem_startup = shmem_startup,
 	.coordinator = &coordinator_part,
