@@ -316,6 +316,14 @@ the_live_majority_is_kept(void)
 }
 
 static void
+the_highest_name_loses_its_vote_first(void)
+{
+	start(5, 0, "h1, h2, h3");
+	expect_role(5, QDB_ROLE_REPLICA);
+	expect_role(4, QDB_ROLE_REPLICA);
+}
+
+static void
 the_leader_and_the_primary_move_first(void)
 {
 	start(5, 0, "h3, h4, h5");
@@ -543,6 +551,7 @@ static const Test tests[] = {
 	TEST(a_learner_waits_only_for_one_that_is_catching_up),
 	TEST(an_unusable_list_takes_no_vote),
 	TEST(the_live_majority_is_kept),
+	TEST(the_highest_name_loses_its_vote_first),
 	TEST(the_leader_and_the_primary_move_first),
 	TEST(failed_switchovers_are_repeated_ever_more_slowly),
 	TEST(every_majority_keeps_the_ca_key),

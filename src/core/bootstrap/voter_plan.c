@@ -221,6 +221,15 @@ cost_of_leaving(const QdbState *state, const QdbLeaderView *view, uint64_t membe
 	return is_live(state, view, member) ? 1 : 0;
 }
 
+/* A StatefulSet deletes its pods from the highest number down, and may not wait for the votes. */
+static bool
+leaves_before(const QdbState *state, const QdbLeaderView *view, const QdbMember *a, const QdbMember *b)
+{
+	int			difference = cost_of_leaving(state, view, b->id) - cost_of_leaving(state, view, a->id);
+
+	return difference != 0 ? difference > 0 : strcmp(a->name, b->name) > 0;
+}
+
 static bool
 move_primary(const QdbState *state, const QdbLeaderView *view, const QdbVoters *list, QdbListStep *step)
 {
@@ -289,7 +298,7 @@ take_vote(const QdbState *state, const QdbLeaderView *view, const QdbVoters *lis
 		const QdbMember *member = &state->members[i];
 
 		if (member->role == QDB_ROLE_VOTER && (!is_listed(list, member) || is_displaced(state, view, list, member)) &&
-			(leaving == NULL || cost_of_leaving(state, view, member->id) < cost_of_leaving(state, view, leaving->id)))
+			(leaving == NULL || leaves_before(state, view, member, leaving)))
 			leaving = member;
 	}
 	if (leaving == NULL || !keeps_live_majority(state, view, leaving) || !qdb_keeps_ca_key(state, view, leaving))
