@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 #
-# accounts.sh apply | follow SECONDS COMMAND...
-#	Creates QUANTADB_APP_OWNER and QUANTADB_APP_DATABASE if they are missing, and gives each role that has a
-#	file in QUANTADB_PASSWORD_DIR the password in that file.  Connects to this container's own server.
+# accounts.sh create | apply | follow SECONDS COMMAND...
+#	Creates QUANTADB_APP_OWNER, QUANTADB_APP_DATABASE and what QUANTADB_ACCOUNTS_FILE declares if they are
+#	missing, and gives each role that has a file in QUANTADB_PASSWORD_DIR the password in that file.  Connects to
+#	this container's own server.
 #
-#	apply		does that once
+#	create		does that once, but grants no memberships, whose roles may come with the cluster
+#	apply		does all of it once
 #	follow		does it whenever a file changes, but only while COMMAND reports that the server is ready
 #
 # Every node follows its own copy of the files, and the copies do not change at the same moment.  Only the
@@ -37,7 +39,9 @@ sql() { setsid --wait psql -XAtqw --set ON_ERROR_STOP=1 "$@"; }
 # Sets "passwords" to the first line of each file, and "contents" to a text that changes with them.
 read_files() {
 	local file password
-	passwords=() contents=
+	passwords=() declared=
+	[ -z "${QUANTADB_ACCOUNTS_FILE:-}" ] || declared=$(<"$QUANTADB_ACCOUNTS_FILE")
+	contents=$declared$'\n'
 	for file in ${QUANTADB_PASSWORD_DIR:+"$QUANTADB_PASSWORD_DIR"/*}; do
 		password=
 		{ IFS= read -r password <"$file"; } 2>/dev/null
@@ -85,6 +89,13 @@ apply_password() {	# role, password
 	set_password "$1" "$2"
 }
 
+run_on_primary() {	# statements
+	[ -n "$1" ] || return 0
+	[ "$is_primary" = t ] || return $awaits_primary
+	say "running ${1//$'\n'/ }"
+	sql <<<"$1"
+}
+
 apply_database() {
 	local statements names=(--set database="$QUANTADB_APP_DATABASE" --set owner="${QUANTADB_APP_OWNER:-$QUANTADB_APP_DATABASE}")
 	statements=$(sql "${names[@]}" <<-'SQL'
@@ -92,11 +103,7 @@ apply_database() {
 		SELECT format('CREATE DATABASE %I OWNER %I;', :'database', :'owner') WHERE :'database' NOT IN (SELECT datname FROM pg_database);
 	SQL
 	) || return 1
-	if [ -n "$statements" ]; then
-		[ "$is_primary" = t ] || return $awaits_primary
-		say "running ${statements//$'\n'/ }"
-		sql <<<"$statements" || return 1
-	fi
+	run_on_primary "$statements" || return
 	sql "${names[@]}" >&2 <<-'SQL'
 		SELECT format('quantadb-accounts: warning: database "%s" belongs to "%s"; to change that, run ALTER DATABASE %I OWNER TO %I',
 			datname, pg_get_userbyid(datdba), datname, :'owner')
@@ -104,12 +111,57 @@ apply_database() {
 	SQL
 }
 
+# An attribute that the file does not mention is left alone.
+apply_declared() {
+	local statements
+	statements=$(sql --set declared="$declared" <<-'SQL'
+		SELECT format('CREATE ROLE %I LOGIN;', name)
+		FROM jsonb_to_recordset(:'declared'::jsonb -> 'roles') AS d (name name)
+		WHERE name NOT IN (SELECT rolname FROM pg_roles);
+
+		SELECT format('ALTER ROLE %I %s;', name, clause)
+		FROM jsonb_to_recordset(:'declared'::jsonb -> 'roles')
+				AS d (name name, login bool, createdb bool, createrole bool, replication bool, "connectionLimit" int)
+			LEFT JOIN pg_roles ON rolname = name,
+			LATERAL (SELECT CASE WHEN wanted THEN '' ELSE 'NO' END || attribute
+				FROM (VALUES ('LOGIN', login, rolcanlogin), ('CREATEDB', createdb, rolcreatedb),
+					('CREATEROLE', createrole, rolcreaterole), ('REPLICATION', replication, rolreplication))
+					AS a (attribute, wanted, present)
+				WHERE wanted <> coalesce(present, attribute = 'LOGIN')
+				UNION ALL
+				SELECT 'CONNECTION LIMIT ' || "connectionLimit" WHERE "connectionLimit" <> coalesce(rolconnlimit, -1)
+			) AS c (clause);
+
+		SELECT CASE WHEN datname IS NULL THEN format('CREATE DATABASE %I OWNER %I;', name, owner)
+			ELSE format('ALTER DATABASE %I OWNER TO %I;', name, owner) END
+		FROM jsonb_to_recordset(:'declared'::jsonb -> 'databases') AS d (name name, owner name)
+			LEFT JOIN pg_database ON datname = name
+		WHERE datname IS NULL OR pg_get_userbyid(datdba) <> owner;
+	SQL
+	) || { say "could not use file \"$QUANTADB_ACCOUNTS_FILE\""; return 1; }
+	run_on_primary "$statements"
+}
+
+apply_memberships() {
+	local statements
+	statements=$(sql --set declared="$declared" <<-'SQL'
+		SELECT format('GRANT %I TO %I;', granted, name)
+		FROM jsonb_to_recordset(:'declared'::jsonb -> 'roles') AS d (name name, "inRoles" name[]),
+			unnest("inRoles") AS granted
+		WHERE (granted, name) NOT IN (SELECT pg_get_userbyid(roleid), pg_get_userbyid(member) FROM pg_auth_members);
+	SQL
+	) || return 1
+	run_on_primary "$statements"
+}
+
 # One failure does not hold up the other roles.
-apply() {
+apply() {	# "create" to grant no memberships
 	local role status=0
 	is_primary=$(sql --command 'SELECT NOT pg_is_in_recovery()') ||
 		{ say "could not connect; pg_hba.conf must admit the superuser on the Unix-domain socket without a password"; return 1; }
 	[ -z "${QUANTADB_APP_DATABASE:-}" ] || apply_database || status=$?
+	[ -z "${QUANTADB_ACCOUNTS_FILE:-}" ] || apply_declared || status=$?
+	[[ -z $declared || $1 == create ]] || apply_memberships || status=$?
 	for role in "${!passwords[@]}"; do
 		apply_password "$role" "${passwords[$role]}" || status=$?
 	done
@@ -132,7 +184,7 @@ follow() {	# seconds, command
 		if [ "$remaining" -gt 0 ]; then
 			remaining=$((remaining - 1))
 		elif [ "$remaining" = 0 ] && "${@:2}" >/dev/null 2>&1; then
-			apply
+			apply all
 			status=$?
 			# A standby can wait for as long as the primary has a password that was set by hand.
 			case $status in
@@ -145,12 +197,12 @@ follow() {	# seconds, command
 	done
 }
 
-if [ "$*" = apply ]; then
+if [[ $* == apply || $* == create ]]; then
 	read_files
-	apply
+	apply "$1"
 elif [[ $# -ge 3 && $1 == follow && $2 =~ ^[0-9]+$ ]]; then
 	follow "${@:2}"
 else
-	echo "usage: accounts.sh apply | follow SECONDS COMMAND..." >&2
+	echo "usage: accounts.sh create | apply | follow SECONDS COMMAND..." >&2
 	exit 2
 fi

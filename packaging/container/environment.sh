@@ -37,6 +37,8 @@ read_environment() {
 	[[ ${QUANTADB_SEED:-member} =~ ^(member|backup)$ ]] || die "QUANTADB_SEED must be \"member\" or \"backup\""
 	[ "${QUANTADB_SEED:-}" != backup ] || backups_enabled || die "QUANTADB_SEED=backup needs QUANTADB_BACKUP=on"
 	[[ -d ${QUANTADB_PASSWORD_DIR:-/} && ${QUANTADB_PASSWORD_DIR:-/} == /* ]] || die "QUANTADB_PASSWORD_DIR must be the absolute path of a directory"
+	[[ -z ${QUANTADB_ACCOUNTS_FILE:-} || (-f $QUANTADB_ACCOUNTS_FILE && $QUANTADB_ACCOUNTS_FILE == /*) ]] ||
+		die "QUANTADB_ACCOUNTS_FILE must be the absolute path of a file"
 	[[ -z ${QUANTADB_APP_OWNER:-} || -n ${QUANTADB_APP_DATABASE:-} ]] || die "QUANTADB_APP_OWNER needs QUANTADB_APP_DATABASE"
 }
 

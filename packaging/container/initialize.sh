@@ -7,7 +7,7 @@ scripts=/docker-entrypoint-initdb.d
 
 allows_login() { [ -n "${POSTGRES_PASSWORD:-}" ] || [ "${POSTGRES_HOST_AUTH_METHOD:-}" = trust ]; }
 
-has_accounts() { [ -n "${QUANTADB_APP_DATABASE:-}${QUANTADB_PASSWORD_DIR:-}" ]; }
+has_accounts() { [ -n "${QUANTADB_APP_DATABASE:-}${QUANTADB_PASSWORD_DIR:-}${QUANTADB_ACCOUNTS_FILE:-}" ]; }
 
 needs_sql() { [ "$POSTGRES_DB" != postgres ] || [ -n "${QUANTADB_APP_DATABASE:-}" ] || compgen -G "$scripts/*" >/dev/null; }
 
@@ -89,7 +89,7 @@ check_configuration() {	# script, checksum from before it ran
 # The scripts need the application's database, and can create roles that have a password file.
 create_accounts() {
 	has_accounts || return 0
-	"$parts/accounts.sh" apply || die "could not create the accounts" "The next start initializes the data directory again."
+	"$parts/accounts.sh" create || die "could not create the accounts" "The next start initializes the data directory again."
 }
 
 # The temporary server accepts no TCP connections and is not part of any cluster.

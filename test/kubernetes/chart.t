@@ -322,6 +322,9 @@ for my $case (
 	[ qr/local all all trust/, app => { database => 'shop', password => 'a' }, pgHba => 'local all all scram-sha-256 # not trust' ],
 	[ qr/local all all trust/, app => { database => 'shop', password => 'a' }, pgHba => "local all shop trust\nlocal replication all trust" ],
 	[ qr/local all all trust/, app => { database => 'shop', password => 'a' }, initdb => { args => '--auth-local=scram-sha-256' } ],
+	[ qr/roles cannot have postgres/, roles => [ { name => 'postgres' } ] ],
+	[ qr/roles cannot have a,/, roles => [ { name => 'a' }, { name => 'a' } ] ],
+	[ qr/must be one of roles/, databases => [ { name => 'a', owner => 'nobody' } ] ],
 	[ qr/cannot generate a certificate/, tls => { enabled => $true } ],
 	[ qr/cannot be combined with tls.enabled/, tls => { enabled => $false, existingSecret => 'a' } ],
 	[ qr/only to a generated certificate/, tls => { extraNames => ['a'], existingSecret => 'a' } ],
@@ -342,5 +345,16 @@ is_deeply([ map { parameters(render(replicas => $_), 'server')->{'quantadb_conta
 	[ undef, undef, 'db-3, db-4' ], 'the pods know which replicas to ask before they restore a backup');
 like(parameters($plain, 'server')->{'quantadb_container.possible_replicas'},
 	qr/^db-3.db-pods.shop.svc.cluster.local, .* db-31[.][^,]*$/, 'and which an autoscaler can have added');
+
+my %accounts = (roles => [ { name => 'a', passwordSecret => 'mine' }, { name => 'b', login => $false } ],
+	databases => [ { name => 'c', owner => 'b' } ]);
+my $declared = render(%accounts);
+my %volumes = map { $_->{name} => $_ } @{ pod($declared)->{spec}{volumes} };
+my $file = environment(pod($declared))->{QUANTADB_ACCOUNTS_FILE} =~ s{^/etc/quantadb/conf.d/}{}r;
+my ($item) = grep { $_->{path} eq $file } @{ $volumes{config}{configMap}{items} };
+is_deeply(JSON::PP::decode_json($declared->{'ConfigMap/db'}{data}{ $item->{key} }), \%accounts,
+	'the pods get the roles and the databases');
+is_deeply($volumes{passwords}{projected}{sources},
+	[ { secret => { name => 'mine', items => [ { key => 'password', path => 'a' } ] } } ], 'and their passwords');
 
 done_testing();

@@ -88,6 +88,9 @@ subtest 'the objects of earlier charts' => sub {
 	my $upgraded = must(upgrade($old, %app));
 	my $kept = sub { my ($objects) = @_; return [ $objects->{'StatefulSet/db'}{spec}, map { $objects->{"Secret/db$_"}{data} } '', qw(-app -ca -tls) ] };
 	is_deeply($kept->($upgraded), $kept->($old), 'an upgrade from 0.4.0 keeps the pods and the Secrets');
+	my $replaced = must(upgrade($upgraded, %app, image => { repository => 'example.com/next', tag => '2' }));
+	like($replaced->{'StatefulSet/db'}{spec}{template}{spec}{containers}[0]{lifecycle}{preStop}{exec}{command}[-1],
+		qr/outlast-voters/, 'with the next image, replicas stop after the voters');
 	is_deeply($upgraded->{'Secret/db.copy'}{data}{'ca.ca.key'}, $old->{'Secret/db-ca'}{data}{'ca.key'}, 'and copies them');
 	is(features(install(uninstalled($old), %app)), 'tls followSecret', 'a reinstallation has its defaults');
 	is(features(upgrade(create(old_chart('9f8592a'), %image), %image)), 'none', '0.3.0 has other ones');

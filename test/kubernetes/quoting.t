@@ -98,6 +98,7 @@ sub database_values
 	$values->{router}{replicas} = 1;
 	$values->{voters} = $sleeps ? 3 : 2;
 	$values->{pgHba} .= "\nlocal all all trust";
+	$values->{databases}[0]{owner} = $values->{roles}[0]{name};
 	delete $values->{sleep} if !$sleeps;
 	delete @{ $values->{$_} }{ $sleeps ? 'existingSecret' : qw(password clusterSecret) } for qw(auth app);
 

@@ -51,6 +51,16 @@ app:
   password: ""                # generated if it is empty
   existingSecret: ""          # a Secret with the key "password", instead
 
+# More roles and databases.  They are created if they are missing, and never dropped.
+#   roles:
+#     - {name: billing, passwordSecret: billing-password}     # a Secret with the key "password"
+#     - {name: reports, inRoles: [pg_read_all_data], connectionLimit: 5}
+#   databases:
+#     - {name: invoices, owner: billing}
+# A role can also have login, createdb, createrole and replication.
+roles: []
+databases: []
+
 # These are used once, when the cluster is created.
 initdb:
   args: ""                    # POSTGRES_INITDB_ARGS

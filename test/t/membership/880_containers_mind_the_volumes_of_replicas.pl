@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 use File::Path qw(remove_tree);
+use IPC::Run;
 use QuantaBootstrap;
 use Test::More;
 
@@ -104,6 +105,17 @@ $c->permit(1);
 my @containers = map { $c->start_container($_) } $c->all;
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 180, 'n2 streams');
 is($c->sql(1, q{SELECT to_regclass('t') IS NULL}), 't', 'a blank replica does not prevent a new cluster');
-$c->stop($_) for 2, 1;
+
+# ---- all stop together ----
+sub outlast { my ($i) = @_; return IPC::Run::start([ @{ $c->node($i)->{enter} }, "$c->{dir}/root$i/bin/outlast-voters.sh", 600 ]) }
+sub has_ended { my ($hook) = @_; $hook->reap_nb; return !$hook->pumpable }
+my ($voter_hook, $replica_hook) = map { outlast($_) } $c->all;
+$c->wait_for(sub { has_ended($voter_hook) }, 60, "the voter's hook ends");
+$c->sql(1, 'CREATE TABLE last AS SELECT 1 n');
+$c->wait_replayed(2, 1);
+ok(!has_ended($replica_hook), 'a replica that is to stop waits while the primary runs');
+$c->stop(1);
+$c->wait_for(sub { has_ended($replica_hook) }, 60, "the replica's hook ends");
+$c->stop(2);
 $_->finish for @containers;
 done_testing();

@@ -11,7 +11,7 @@ my $c = QuantaCluster->new_cluster(n => 3, conf => "log_statement = all\nlog_min
 $c->be_patient(1);
 my $dir = $c->{dir};
 my $owner = 'Shop-Owner';
-my @followers;
+my (@followers, @declared);
 END { local $? = 0; $_->kill_kill for @followers }
 
 sub accounts
@@ -19,7 +19,7 @@ sub accounts
 	my ($i, @arguments) = @_;
 	return [ 'env', "PATH=$ENV{PG_BINDIR}:$ENV{PATH}", "PGHOST=$dir", 'PGPORT=' . $c->node($i)->{sql}, 'PGUSER=postgres',
 		'PGDATA=' . $c->node($i)->{data}, "QUANTADB_PASSWORD_DIR=$dir/passwords$i", 'QUANTADB_APP_DATABASE=shop', "QUANTADB_APP_OWNER=$owner",
-		"$FindBin::RealBin/../../../packaging/container/accounts.sh", @arguments ];
+		@declared, "$FindBin::RealBin/../../../packaging/container/accounts.sh", @arguments ];
 }
 
 # Returns the exit status and the messages.
@@ -70,6 +70,27 @@ like(apply(), qr/\A0 .*CREATE ROLE.*CREATE DATABASE.*set the password/s, 'the ro
 is($c->sql(1, q{SELECT rolname, rolsuper OR rolcreatedb OR rolcreaterole FROM pg_database JOIN pg_roles r ON r.oid = datdba WHERE datname = 'shop'}),
 	"$owner|f", 'the role owns the database, and has no other privileges');
 is(logs_in(1, 'hush first') . ' ' . logs_in(1, 'hush'), 'yes no', "the password is the file's first line");
+
+sub declare
+{
+	my ($roles, $owner_of_books) = @_;
+	unlink "$dir/accounts.json";
+	QuantaCluster::append_file("$dir/accounts.json",
+		qq({"roles": [$roles], "databases": [{"name": "Books", "owner": "$owner_of_books"}]}));
+	@declared = "QUANTADB_ACCOUNTS_FILE=$dir/accounts.json";
+	return apply() =~ s/ .*//sr . ' ' . $c->sql(1, q{SELECT string_agg(concat_ws(' ', rolname, rolcanlogin, rolcreatedb,
+		rolconnlimit, pg_has_role(oid, 'pg_monitor', 'member'), (SELECT datname FROM pg_database WHERE datdba = r.oid)),
+		', ' ORDER BY rolname) FROM pg_roles r WHERE rolname IN ('A-1', 'b')});
+}
+
+my $roles = '{"name": "A-1", "createdb": true, "inRoles": ["pg_monitor"]}, '
+  . '{"name": "b", "login": false, "connectionLimit": 5}';
+is(declare($roles, 'A-1'), '0 A-1 t t -1 t Books, b f f 5 f', 'declared roles and databases are created');
+is(apply(), '0 ', 'once');
+is(declare('{"name": "b", "login": true, "inRoles": ["A-1"]}', 'b'), '0 A-1 t t -1 t, b t f 5 t Books',
+	'a change sets what it mentions, and drops nothing');
+like(declare('{"name": "b", "inRoles": ["nobody"]}', 'b'), qr/^1 /, 'a grant of a missing role fails');
+declare($roles, 'b');
 
 for (
 	[ 'quotes and spaces', q{ hush '"\ :role $(x) `y` %s * } ],

@@ -159,3 +159,17 @@ pod, whose token is valid only for the deleted account, and which could therefor
 {{ dig "metadata" "generation" 1 $set | int }}
 {{- end -}}
 {{- end }}
+
+{{/*
+Empty unless the servers have, or may have, the hook of an earlier chart.  They keep it until a new image
+restarts them anyway.
+*/}}
+{{- define "quantadb.keepsPlainStop" -}}
+{{- if not (include "quantadb.connected" .) }}true{{ end -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quantadb.name" .) -}}
+{{- range dig "spec" "template" "spec" "containers" list $set -}}
+  {{- if and (eq .name "postgres") (eq .image (include "quantadb.image" $)) -}}
+    {{- if dig "lifecycle" "preStop" "exec" "command" list . | has "sleep" }}true{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

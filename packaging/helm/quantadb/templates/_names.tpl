@@ -24,6 +24,16 @@ eight.  A longer name ends in a hash, so that two releases do not collide.
 {{ with .Values.app }}{{ if .database }}{{ .owner | default .database }}{{ end }}{{ end }}
 {{- end }}
 
+{{/* Empty unless roles or databases are declared. */}}
+{{- define "quantadb.declaresAccounts" -}}
+{{ if or .Values.roles .Values.databases }}true{{ end }}
+{{- end }}
+
+{{/* Empty unless one of those roles has a password. */}}
+{{- define "quantadb.hasRolePasswords" -}}
+{{ range .Values.roles }}{{ if .passwordSecret }}true{{ end }}{{ end }}
+{{- end }}
+
 {{/* Empty unless the WAL has its own volumes. */}}
 {{- define "quantadb.separatesWal" -}}
 {{ if (.Values.walStorage | default dict).enabled }}true{{ end }}
@@ -36,7 +46,7 @@ eight.  A longer name ends in a hash, so that two releases do not collide.
 {{/*
 Without a connection, checks.yaml cannot know how many voters are installed.  One voter then gets three
 pods by default, so that a step from three voters to one deletes no pod.  A step from five to one is still
-unsafe, because the pods that remain can lose their votes before those that are deleted.
+unsafe if a deleted pod is the primary or the Raft leader, because those lose their votes last.
 */}}
 {{- define "quantadb.replicas" -}}
 {{- if not (kindIs "invalid" .Values.replicas) -}}

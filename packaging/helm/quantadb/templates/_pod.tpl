@@ -15,6 +15,7 @@ Any change of the result restarts the pods, so it has neither the voters nor the
 {{- $tls := include "quantadb.tlsSecretName" $ -}}
 {{- $owner := and $server (include "quantadb.appOwner" $) -}}
 {{- $follows := and $server (include "quantadb.followsSecret" $) -}}
+{{- $passwords := or $owner $follows (and $server (include "quantadb.hasRolePasswords" $)) -}}
 {{- $extra := ternary $.Values dict $server -}}
 metadata:
   labels:
@@ -85,7 +86,13 @@ spec:
       {{- if and $.Values.stopDelaySeconds (not (and $sleeps $server)) }}
       lifecycle:
         preStop:
+          {{- if and $server (not (include "quantadb.keepsPlainStop" $)) }}
+          {{- /* An image of 0.5.0 lacks the script.  Its limit fits into the time that checks.yaml reserves. */}}
+          exec:
+            command: [sh, -c, 'sleep {{ int $.Values.stopDelaySeconds }}; [ ! -x "$0" ] || "$0" 6', /usr/local/lib/quantadb/outlast-voters.sh]
+          {{- else }}
           exec: {command: [sleep, {{ int $.Values.stopDelaySeconds | quote }}]}
+          {{- end }}
       {{- end }}
       env:
         {{- include "quantadb.environment" . | nindent 8 }}
@@ -105,7 +112,7 @@ spec:
         {{- if and $server (include "quantadb.separatesWal" $) }}
         - {name: wal, mountPath: /var/lib/postgresql/wal}
         {{- end }}
-        {{- if or $owner $follows }}
+        {{- if $passwords }}
         - {name: passwords, mountPath: /etc/quantadb/passwords, readOnly: true}
         {{- end }}
         {{- if $tls }}
@@ -133,7 +140,8 @@ spec:
     - name: config
       configMap:
         name: {{ quote $name }}
-        items: [{key: {{ $component }}.conf, path: chart.conf}{{ if include "quantadb.generatesCertificate" $ }}, {key: tls.conf, path: 0-tls.conf}{{ end }}]
+        items: [{key: {{ $component }}.conf, path: chart.conf}{{ if include "quantadb.generatesCertificate" $ }}, {key: tls.conf, path: 0-tls.conf}{{ end }}
+          {{- if and $server (include "quantadb.declaresAccounts" $) }}, {key: accounts.json, path: accounts.json}{{ end }}]
     - name: secrets
       secret:
         secretName: {{ include "quantadb.secretName" $ | quote }}
@@ -145,7 +153,7 @@ spec:
         name: {{ quote $name }}
         items: [{key: pg_hba.conf, path: pg_hba.conf}]
     {{- end }}
-    {{- if or $owner $follows }}
+    {{- if $passwords }}
     - name: passwords
       projected:
         defaultMode: 288
@@ -162,6 +170,13 @@ spec:
               {{- if include "quantadb.appPasswordLost" $ }}
               optional: true
               {{- end }}
+          {{- end }}
+          {{- range $.Values.roles }}
+          {{- if .passwordSecret }}
+          - secret:
+              name: {{ quote .passwordSecret }}
+              items: [{key: password, path: {{ quote .name }}}]
+          {{- end }}
           {{- end }}
     {{- end }}
     {{- with $tls }}
@@ -220,7 +235,10 @@ spec:
   {{- with include "quantadb.appOwner" $ -}}
     {{- $env = merge $env (dict "QUANTADB_APP_DATABASE" $.Values.app.database "QUANTADB_APP_OWNER" .) -}}
   {{- end -}}
-  {{- if or (include "quantadb.appOwner" $) (include "quantadb.followsSecret" $) -}}
+  {{- if include "quantadb.declaresAccounts" $ -}}
+    {{- $_ := set $env "QUANTADB_ACCOUNTS_FILE" "/etc/quantadb/conf.d/accounts.json" -}}
+  {{- end -}}
+  {{- if or (include "quantadb.appOwner" $) (include "quantadb.followsSecret" $) (include "quantadb.hasRolePasswords" $) -}}
     {{- $_ := set $env "QUANTADB_PASSWORD_DIR" "/etc/quantadb/passwords" -}}
   {{- end -}}
   {{- if include "quantadb.separatesWal" $ -}}

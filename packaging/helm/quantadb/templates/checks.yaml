@@ -71,6 +71,26 @@
   {{- fail "app.database and auth.followSecret need the line \"local all all trust\" in pgHba" }}
 {{- end }}
 
+{{- $roles := list .Values.auth.username $owner }}
+{{- range .Values.roles }}
+  {{- if or (has .name $roles) (has .name (list "public" "none" "quantadb_admin")) (hasPrefix "pg_" .name) }}
+    {{- fail (printf "roles cannot have %s, which is listed twice, is the superuser or app.owner, or is a reserved name" .name) }}
+  {{- end }}
+  {{- $roles = append $roles .name }}
+{{- end }}
+{{- $databases := list "postgres" "template0" "template1" ($app.database | default "") }}
+{{- range .Values.databases }}
+  {{- if has .name $databases }}
+    {{- fail (printf "databases cannot have %s, which is listed twice, is app.database, or exists in every cluster" .name) }}
+  {{- else if not (has .owner $roles) }}
+    {{- fail (printf "the owner of database %s must be one of roles, app.owner or the superuser" .name) }}
+  {{- end }}
+  {{- $databases = append $databases .name }}
+{{- end }}
+{{- if and (include "quantadb.declaresAccounts" .) (not (include "quantadb.trustsSocket" .)) }}
+  {{- fail "roles and databases need the line \"local all all trust\" in pgHba" }}
+{{- end }}
+
 {{- if and .Values.tls.existingSecret (eq (toString .Values.tls.enabled) "false") }}
   {{- fail "tls.existingSecret cannot be combined with tls.enabled=false" }}
 {{- end }}

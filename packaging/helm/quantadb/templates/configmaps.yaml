@@ -24,6 +24,9 @@ data:
     ssl = 'on'
     ssl_cert_file = '/etc/quantadb/tls/tls.crt'
     ssl_key_file = '/etc/quantadb/tls/tls.key'
+  {{- if include "quantadb.declaresAccounts" . }}
+  accounts.json: {{ dict "roles" (.Values.roles | default list) "databases" (.Values.databases | default list) | toJson | quote }}
+  {{- end }}
   {{- with .Values.pgHba }}
   pg_hba.conf: {{ printf "%s\n" (trim .) | quote }}
   {{- end }}
