@@ -255,10 +255,11 @@ qdb_observe_absent_replicas(QdbVisit *visit)
 
 		if (qdb_find_named(visit->claims, name) != NULL ||
 			qdb_request("GET", qdb_path("PersistentVolumeClaim", visit->namespace, name), NULL) != NULL)
-			continue;
-		if (qdb_http_status != 404)
+			COPY(visit->seen.objects.absent_replica, pod);
+		else if (qdb_http_status != 404)
 			return false;
-		visit->seen.release.dirty = true;
+		else
+			visit->seen.release.dirty = true;
 	}
 	return true;
 }

@@ -211,6 +211,7 @@ spec_values(const QdbVisit *visit, const QdbApplied *applied)
 	json_t	   *values = qdb_keep(json_deep_copy(visit->spec));
 	json_t	   *parameters = qdb_child(values, "parameters");
 
+	json_object_del(values, "requests");
 	json_object_del(values, "stopped");
 	json_object_del(values, "upgradeImage");
 	json_object_del(values, "replaceLostCluster");

@@ -213,6 +213,32 @@ qdb_request(const char *method, const char *path, const json_t *body)
 	return qdb_keep(call(method, path, body, AS_JSON));
 }
 
+char *
+qdb_read_log(json_t *pod)
+{
+	const char *authorization = qdb_authorization();
+	const char *path = qdb_path("Pod", TEXT(pod, "metadata", "namespace"), NAME(pod));
+	struct curl_slist *headers;
+	Answer		answer = {.limit = MAX_ANSWER};
+	char	   *text = NULL;
+
+	if (authorization == NULL)
+		return NULL;
+	headers = qdb_allocated(curl_slist_append(NULL, authorization));
+	qdb_prepare_request(api, qdb_format("%s/log?container=" QDB_CONTAINER "&tailLines=40&limitBytes=65536", path));
+	curl_easy_setopt(api, CURLOPT_HTTPHEADER, headers);
+
+	/* The pod's node may be lost. */
+	curl_easy_setopt(api, CURLOPT_TIMEOUT_MS, MEMBER_MS);
+	if (perform(api, &answer) == CURLE_OK && qdb_http_status == 200)
+		text = qdb_format("%s", answer.text != NULL ? answer.text : "");
+	else
+		qdb_fail("could not read the log of pod %s", NAME(pod));
+	curl_slist_free_all(headers);
+	free(answer.text);
+	return text;
+}
+
 /* Reads in pages, and drops the bulky parts that are not needed, so that many objects take little memory. */
 static json_t *
 list(const char *kind, const char *namespace, const char *selector, bool only_metadata)

@@ -138,7 +138,8 @@ take_step(QdbVisit *visit, QdbNextStep *next)
 {
 	QdbOperatorStep step = next->step;
 
-	qdb_log("%s/%s: step begins: %s", visit->namespace, visit->name, next->message);
+	qdb_log("%s/%s: step begins: %s", visit->namespace, visit->name,
+			step == QDB_STEP_BACKUP ? "following the requested backup" : next->message);
 	qdb_interrupted = false;
 	if (qdb_take_step(visit, next))
 	{

@@ -13,7 +13,6 @@
 #include <openssl/evp.h>
 
 #define MAX_ASKED		3
-#define QUERY_SECONDS	10
 #define UPDATE_SECONDS	60
 #define TUNNEL_SECONDS	300
 #define BACKUP_SECONDS	60
@@ -37,7 +36,8 @@ static const char *const probe_query =
  */
 static const char *const update_script =
 "set -o pipefail\n"
-"[ -z \"$QUANTADB_APP_DATABASE$QUANTADB_PASSWORD_DIR\" ] || /usr/local/lib/quantadb/accounts.sh apply || exit\n"
+"[ -z \"$QUANTADB_APP_DATABASE$QUANTADB_PASSWORD_DIR$QUANTADB_ACCOUNTS_FILE\" ] ||\n"
+"  /usr/local/lib/quantadb/accounts.sh apply || exit\n"
 "psql -XAtq0 -c 'SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2' |\n"
 "while IFS= read -r -d '' name; do\n"
 "  PGDATABASE=$name psql -XAtq -v ON_ERROR_STOP=1 -f - <<<\"SELECT 'ALTER EXTENSION quantadb UPDATE'\n"
@@ -97,14 +97,20 @@ parse(const char *answer)
 	return answer != NULL ? qdb_keep(json_loads(answer, 0, NULL)) : NULL;
 }
 
+json_t *
+qdb_ask_pod(const QdbVisit *visit, int pod, const char *route)
+{
+	return parse(ask(visit, pod, route));
+}
+
 static bool
 has_primary(json_t *status)
 {
 	return json_is_true(AT(status, "healthy")) && TEXT(status, "primary")[0] != '\0';
 }
 
-static int
-find_pod(const QdbVisit *visit, const char *name)
+int
+qdb_find_pod(const QdbVisit *visit, const char *name)
 {
 	for (int i = 0; i < visit->seen.npods; i++)
 	{
@@ -145,6 +151,7 @@ read_status(QdbVisit *visit, json_t *status)
 {
 	QdbSeenCluster *cluster = &visit->seen.cluster;
 
+	visit->cluster_status = status;
 	COPY(cluster->primary, TEXT(status, "primary"));
 	COPY(cluster->id, TEXT(status, "cluster_id"));
 	cluster->postgres = NUMBER(status, "postgresql");
@@ -155,7 +162,7 @@ read_status(QdbVisit *visit, json_t *status)
 		const char *role = TEXT(node, "role");
 		const char *dash = strrchr(TEXT(node, "name"), '-');
 		int			ordinal = dash != NULL ? atoi(dash + 1) : 0;
-		int			pod = find_pod(visit, TEXT(node, "name"));
+		int			pod = qdb_find_pod(visit, TEXT(node, "name"));
 		bool		in_quorum = (EQUAL(role, "voter") || EQUAL(role, "witness")) &&
 			json_is_true(AT(node, "connected")) && !is_listed_as_not_streaming(status, TEXT(node, "name")) &&
 			(EQUAL(TEXT(node, "state"), "primary") || EQUAL(TEXT(node, "state"), "replica"));
@@ -177,7 +184,7 @@ read_status(QdbVisit *visit, json_t *status)
 static bool
 ask_for_status(QdbVisit *visit, int pod)
 {
-	json_t	   *status = parse(ask(visit, pod, "/cluster/status"));
+	json_t	   *status = qdb_ask_pod(visit, pod, "/cluster/status");
 
 	/* A member that has a majority knows more than one that is cut off. */
 	if (json_is_true(AT(status, "majority")) || visit->problems == NULL)
@@ -199,7 +206,7 @@ ask_for_status(QdbVisit *visit, int pod)
 static void
 observe_status(QdbVisit *visit)
 {
-	int			last = find_pod(visit, TEXT(visit->resource, "status", "primary"));
+	int			last = qdb_find_pod(visit, TEXT(visit->resource, "status", "primary"));
 	int			asked = 0;
 
 	visit->seen.cluster.postgres = NUMBER(visit->resource, "status", "postgresVersion");
@@ -227,7 +234,7 @@ observe_upgrade(QdbVisit *visit)
 	for (int i = 0; i < visit->seen.npods; i++)
 	{
 		QdbSeenPod *pod = &visit->seen.pods[i];
-		json_t	   *upgrade = parse(ask(visit, i, "/upgrade"));
+		json_t	   *upgrade = qdb_ask_pod(visit, i, "/upgrade");
 		const char *state = TEXT(upgrade, "state");
 		const char *phase = TEXT(upgrade, "phase");
 
@@ -259,7 +266,7 @@ qdb_observe_members(QdbVisit *visit)
 	observe_status(visit);
 	if (visit->seen.release.applied.upgrade_from != 0)
 		observe_upgrade(visit);
-	if ((primary = find_pod(visit, visit->seen.cluster.primary)) < 0)
+	if ((primary = qdb_find_pod(visit, visit->seen.cluster.primary)) < 0)
 		return;
 	if (qdb_clock() >= visit->memory->tunnel_until)
 		visit->primary_address = address_of(visit->pods[primary]);
@@ -290,12 +297,12 @@ run(const QdbVisit *visit, int pod, int seconds, const char *const *command, con
 	return output;
 }
 
-static const char *
-query(const QdbVisit *visit, int pod, const char *sql, const char *what)
+const char *
+qdb_query(const QdbVisit *visit, int pod, int seconds, const char *sql, const char *what)
 {
 	const char *command[] = {"env", OPTIONS, "psql", "-XAtq", "-c", sql, NULL};
 
-	return run(visit, pod, QUERY_SECONDS, command, what);
+	return run(visit, pod, seconds, command, what);
 }
 
 /*
@@ -307,7 +314,7 @@ needs_replacement(const QdbVisit *visit, int pod)
 {
 	const char *command[] = {"pg_isready", "--quiet", NULL};
 
-	return visit->seen.pods[pod].outdated && qdb_exec(visit->pods[pod], QUERY_SECONDS, command) != NULL;
+	return visit->seen.pods[pod].outdated && qdb_exec(visit->pods[pod], QDB_QUERY_SECONDS, command) != NULL;
 }
 
 /*
@@ -327,7 +334,7 @@ qdb_probe_members(QdbVisit *visit)
 
 		if (!pod->ready || pod->witness)
 			continue;
-		if ((answer = parse(query(visit, i, probe_query, "read the configuration"))) == NULL)
+		if ((answer = parse(qdb_query(visit, i, QDB_QUERY_SECONDS, probe_query, "read the configuration"))) == NULL)
 		{
 			COPY(pod->why, qdb_error);
 			if (!(pod->ready = needs_replacement(visit, i)))
@@ -348,8 +355,9 @@ qdb_probe_members(QdbVisit *visit)
 bool
 qdb_restart_members(const QdbVisit *visit)
 {
-	return query(visit, find_pod(visit, visit->seen.cluster.primary), "SELECT public.quantadb_restart(true)",
-				 qdb_format("apply %s", visit->seen.cluster.needs_restart)) != NULL;
+	return qdb_query(visit, qdb_find_pod(visit, visit->seen.cluster.primary), QDB_QUERY_SECONDS,
+					 "SELECT public.quantadb_restart(true)",
+					 qdb_format("apply %s", visit->seen.cluster.needs_restart)) != NULL;
 }
 
 bool
@@ -357,6 +365,6 @@ qdb_update_extension(const QdbVisit *visit)
 {
 	const char *command[] = {"env", OPTIONS, "bash", "-c", update_script, NULL};
 
-	return run(visit, find_pod(visit, visit->seen.cluster.primary), UPDATE_SECONDS, command,
+	return run(visit, qdb_find_pod(visit, visit->seen.cluster.primary), UPDATE_SECONDS, command,
 			   "set the passwords and update the extension") != NULL;
 }

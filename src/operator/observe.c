@@ -28,6 +28,7 @@ read_spec(QdbVisit *visit)
 	COPY(wanted->replace_cluster, TEXT(spec, "replaceLostCluster"));
 	json_object_del(lasting, "replaceLostCluster");
 	json_object_del(lasting, "replicas");
+	json_object_del(lasting, "requests");
 	json_object_del(lasting, "stopped");
 	qdb_digest(lasting, wanted->spec, sizeof(wanted->spec));
 	COPY(wanted->chart, qdb_options.chart_digest);
@@ -378,5 +379,8 @@ qdb_observe(QdbVisit *visit)
 		visit->outgrown_set = visit->edited_set;
 	visit->seen.outgrown = visit->outgrown_set != NULL;
 	qdb_observe_members(visit);
+	qdb_observe_causes(visit);
+	qdb_observe_drains(visit);
+	qdb_observe_requests(visit);
 	return true;
 }

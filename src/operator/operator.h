@@ -44,6 +44,7 @@
 #define QDB_MARK_PARAMETER	"quantadb_operator.configuration"
 #define QDB_MARK_ANNOTATION QDB_GROUP "/configuration"
 
+#define QDB_QUERY_SECONDS	10
 #define QDB_CONTAINER		"postgres"
 #define QDB_CHART			"/usr/local/share/quantadb/chart"
 
@@ -99,6 +100,8 @@ typedef struct QdbVisit
 	const char *lower_size;		/* for seen.objects.large_claim */
 	const char *router_image;	/* or NULL */
 	const char *primary_address;
+	json_t	   *cluster_status; /* of a member that knows the primary */
+	json_t	   *backups;		/* for seen.cluster.backing_up */
 	json_t	   *problems;		/* as the status has them, or NULL */
 	bool		reports_problems;	/* a member of 0.4.0 does not */
 	double		last_backup;	/* Unix times, or 0 */
@@ -124,6 +127,7 @@ extern json_t *qdb_list_metadata(const char *kind, const char *namespace, const 
 extern bool qdb_patch(const char *kind, json_t *object, const json_t *patch);
 extern bool qdb_delete(const char *kind, json_t *object, const char *propagation);
 extern json_t *qdb_owner(const QdbVisit *visit);	/* as ownerReferences */
+extern char *qdb_read_log(json_t *pod); /* the last lines of the server container */
 extern const char *qdb_ask_member(const char *address, const char *route, const char *token);
 
 /* ---- exec.c ---- */
@@ -181,10 +185,29 @@ extern bool qdb_observe(QdbVisit *visit);
 /* ---- members.c ---- */
 
 extern void qdb_observe_members(QdbVisit *visit);
+extern int	qdb_find_pod(const QdbVisit *visit, const char *name);	/* or -1 */
+extern json_t *qdb_ask_pod(const QdbVisit *visit, int pod, const char *route);
+extern const char *qdb_query(const QdbVisit *visit, int pod, int seconds, const char *sql, const char *what);
 extern bool qdb_primary_is_unchanged(const QdbVisit *visit);
 extern bool qdb_probe_members(QdbVisit *visit);
 extern bool qdb_restart_members(const QdbVisit *visit);
 extern bool qdb_update_extension(const QdbVisit *visit);
+
+/* ---- causes.c ---- */
+
+extern void qdb_observe_causes(QdbVisit *visit);
+
+/* ---- drain.c ---- */
+
+extern void qdb_observe_drains(QdbVisit *visit);
+extern bool qdb_drain_pod(const QdbVisit *visit, int pod);
+extern bool qdb_undrain_pod(const QdbVisit *visit);
+
+/* ---- requests.c ---- */
+
+extern void qdb_observe_requests(QdbVisit *visit);
+extern bool qdb_follow_backup_request(const QdbVisit *visit);
+extern bool qdb_follow_switchover_request(const QdbVisit *visit);
 
 /* ---- steps.c ---- */
 
@@ -200,6 +223,11 @@ extern bool qdb_same_problems(json_t *a, json_t *b);
 
 extern bool qdb_is_progressing(json_t *resource);
 extern bool qdb_is_blocked(json_t *resource);	/* with its current spec */
+
+extern void qdb_record_event(const QdbVisit *visit, bool warning, const char *reason, const char *message);
+
+/* Writes one field of the status at once, and updates visit->resource.  A JSON null deletes it. */
+extern bool qdb_record(const QdbVisit *visit, const char *field, json_t *value);
 
 /* Writes only what has changed, and updates visit->resource. */
 extern bool qdb_report(const QdbVisit *visit, const QdbNextStep *next);

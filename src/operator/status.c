@@ -224,8 +224,8 @@ build_status(const QdbVisit *visit, const QdbNextStep *next)
 	return status;
 }
 
-static void
-record_event(const QdbVisit *visit, bool warning, const char *reason, const char *message)
+void
+qdb_record_event(const QdbVisit *visit, bool warning, const char *reason, const char *message)
 {
 	const char *now = qdb_format_time(time(NULL));
 	json_t	   *event = qdb_build("{s{ss+} s{ss ss ss ss ss} ss ss ss s{ss} ss ss si}",
@@ -252,7 +252,7 @@ announce_backups(const QdbVisit *visit, json_t *old, json_t *new)
 		const char *reason = TEXT(after, "reason");
 
 		if (EQUAL(TEXT(after, "status"), "False") && !EQUAL(TEXT(before, "reason"), reason))
-			record_event(visit, !EQUAL(reason, "NoBackup"), reason, TEXT(after, "message"));
+			qdb_record_event(visit, !EQUAL(reason, "NoBackup"), reason, TEXT(after, "message"));
 	}
 }
 
@@ -266,16 +266,16 @@ announce(const QdbVisit *visit, const QdbNextStep *next, json_t *old, json_t *ne
 	bool		reworded = !EQUAL(TEXT(before, "message"), TEXT(after, "message"));
 
 	if (AT(new, "primary") != NULL && !EQUAL(TEXT(old, "primary"), TEXT(new, "primary")))
-		record_event(visit, false, "Primary", qdb_format("%s is the primary", TEXT(new, "primary")));
+		qdb_record_event(visit, false, "Primary", qdb_format("%s is the primary", TEXT(new, "primary")));
 	if (is_another_cluster(old, TEXT(new, "clusterId")))
-		record_event(visit, true, "NewCluster", qdb_format("cluster %s has taken the place of cluster %s",
-														   TEXT(new, "clusterId"), TEXT(old, "clusterId")));
+		qdb_record_event(visit, true, "NewCluster", qdb_format("cluster %s has taken the place of cluster %s",
+															   TEXT(new, "clusterId"), TEXT(old, "clusterId")));
 	announce_backups(visit, old, new);
 	if (reworded && next->step == QDB_STEP_WAIT)
 		qdb_log("%s/%s: %s: %s", visit->namespace, visit->name, next->reason, next->message);
 	if (!EQUAL(TEXT(before, "reason"), next->reason) || (reworded && (stalled || next->step != QDB_STEP_WAIT)))
-		record_event(visit, stalled || EQUAL(next->reason, "Degraded") || EQUAL(next->reason, "Unavailable"),
-					 next->reason, TEXT(after, "message"));
+		qdb_record_event(visit, stalled || EQUAL(next->reason, "Degraded") || EQUAL(next->reason, "Unavailable"),
+						 next->reason, TEXT(after, "message"));
 }
 
 /* A failed run of Helm is undone at once, and that can take until the next attempt.  It must not hide the failure. */
@@ -291,6 +291,29 @@ keep_failure(const QdbVisit *visit, QdbNextStep next)
 	return next;
 }
 
+static bool
+patch_status(const QdbVisit *visit, json_t *patch)
+{
+	const char *uid = TEXT(visit->resource, "metadata", "uid");
+
+	return qdb_request("PATCH", qdb_format("%s/status", qdb_path(QDB_KIND, visit->namespace, visit->name)),
+					   qdb_build("{s{ss} sO}", "metadata", "uid", uid, "status", patch)) != NULL;
+}
+
+bool
+qdb_record(const QdbVisit *visit, const char *field, json_t *value)
+{
+	json_t	   *status = qdb_child(visit->resource, "status");
+
+	if (!patch_status(visit, qdb_build("{sO}", field, value)))
+		return false;
+	if (json_is_null(value))
+		json_object_del(status, field);
+	else
+		json_object_set(status, field, value);
+	return true;
+}
+
 bool
 qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 {
@@ -303,8 +326,7 @@ qdb_report(const QdbVisit *visit, const QdbNextStep *next)
 	if (json_equal(old, new))
 		return true;
 	json_object_update(patch, new);
-	if (qdb_request("PATCH", qdb_format("%s/status", qdb_path(QDB_KIND, visit->namespace, visit->name)),
-					qdb_build("{s{ss} sO}", "metadata", "uid", TEXT(visit->resource, "metadata", "uid"), "status", patch)) == NULL)
+	if (!patch_status(visit, patch))
 		return false;
 	announce(visit, &shown, old, new);
 	json_object_set(visit->resource, "status", new);

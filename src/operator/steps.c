@@ -185,6 +185,10 @@ qdb_take_step(const QdbVisit *visit, const QdbNextStep *next)
 			return qdb_grow_claim(visit, visit->seen.objects.small_claim, visit->claim_size, false);
 		case QDB_STEP_CANCEL_GROWTH:
 			return qdb_cancel_growth(visit);
+		case QDB_STEP_DRAIN_POD:
+			return qdb_drain_pod(visit, next->pod);
+		case QDB_STEP_UNDRAIN_POD:
+			return qdb_undrain_pod(visit);
 		case QDB_STEP_DELETE_POD:
 			return qdb_delete("Pod", visit->pods[next->pod], "Background");
 		case QDB_STEP_EVICT_POD:
@@ -196,6 +200,10 @@ qdb_take_step(const QdbVisit *visit, const QdbNextStep *next)
 			return qdb_restart_members(visit);
 		case QDB_STEP_COMPLETE:
 			return qdb_update_extension(visit);
+		case QDB_STEP_BACKUP:
+			return qdb_follow_backup_request(visit);
+		case QDB_STEP_SWITCHOVER:
+			return qdb_follow_switchover_request(visit);
 		case QDB_STEP_WAIT:
 		case QDB_STEP_PROBE:
 		case QDB_NSTEPS:

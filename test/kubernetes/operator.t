@@ -120,7 +120,7 @@ subtest 'the definition' => sub {
 
 	my $values = decode_json(slurp('packaging/helm/quantadb/values.schema.json'));
 	my $spec = $schema->{properties}{spec}{properties};
-	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(replaceLostCluster stopped upgradeImage)], 'all other fields are values of the chart');
+	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(replaceLostCluster requests stopped upgradeImage)], 'all other fields are values of the chart');
 	is((attempt([qw(perl scripts/resource_schema.pl --print)]))[1], slurp('packaging/helm/operator/crds/quantadb.yaml'), 'it is up to date')
 	  or diag 'Run scripts/resource_schema.pl.';
 	my $fields = fields($schema->{properties}{spec}, 'spec');
@@ -129,7 +129,8 @@ subtest 'the definition' => sub {
 	is_deeply([ grep { !$fields->{$_}{type} || ($fields->{$_}{properties} && $fields->{$_}{additionalProperties}) } sort keys %$fields ], [],
 		'the schema is structural');
 	is(join(' ', grep { exists $fields->{$_}{default} } keys %$fields), 'spec.voters', 'no other default changes the digest of a stored spec');
-	is(join(' ', grep { $fields->{$_}{required} && !/[*]$/ } sort keys %$fields), 'spec spec.image', 'a value that has a default is not required');
+	is(join(' ', grep { $fields->{$_}{required} && !/[*]$/ } sort keys %$fields),
+		'spec spec.image spec.requests.backup spec.requests.switchover', 'a value that has a default is not required');
 	ok(!$fields->{$_}{'x-kubernetes-preserve-unknown-fields'}, "$_ has no unknown fields") for qw(spec spec.backup spec.witness.storage);
 	ok($fields->{"spec.$_"}{'x-kubernetes-preserve-unknown-fields'}, "$_ keeps all fields, and the nulls that remove defaults")
 	  for qw(parameters resources podSecurityContext backup.repository sidecars.*);

@@ -18,7 +18,7 @@ my $then = '2026-01-01T00:00:00Z';
 
 run([qw(pkg-config --cflags --libs jansson yaml-0.1 libcurl libcrypto)], '>', \my $flags) or die "a library is missing\n";
 run([ $ENV{CC} // 'cc', qw(-D_GNU_SOURCE -Isrc test/kubernetes/turn.c -o), "$scratch/turn",
-	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member exec)),
+	(map { "-Wl,--wrap=qdb_$_" } qw(list list_metadata request patch delete ask_member exec read_log)),
 	(grep { !/main/ } glob 'src/operator/*.c src/core/operator/*.c'), split ' ', $flags ]) or die "could not compile\n";
 
 # This helm prints $RELEASE in a dry run, names the chart of a release, and otherwise keeps its values.
@@ -110,6 +110,127 @@ subtest 'an empty cluster' => sub {
 	like($result->{events}, qr{Warning/NewCluster}, 'and causes a warning');
 };
 
+# A cluster of that many voters and pods, all of which are ready.
+sub larger_world
+{
+	my ($voters, $pods) = @_;
+	my $world = world(voters => $voters);
+	$world->{resource}{spec}{replicas} = $world->{StatefulSet}[0]{spec}{replicas} = $pods;
+	$world->{revisions}[0]{metadata}{labels}{'operator.quantadb/applied'} =~ s/[.]c[.]1/.c.$pods/;
+	$world->{ConfigMap}[0]{data}{voters} = "$voters";
+	$world->{Pod} = [ map { +{ %{ dclone($world->{Pod}[0]) }, metadata => { name => "db-$_" } } } 0 .. $pods - 1 ];
+	$world->{member}{can_lose} = ($voters - 1) / 2;
+	$world->{member}{nodes} =
+	  [ map { +{ name => "db-$_", role => 'voter', connected => $true, state => 'replica' } } 0 .. $voters - 1 ];
+	return $world;
+}
+
+sub make_unready
+{
+	my (@pods) = @_;
+	for my $status (map { $_->{status} } @pods)
+	{
+		$status->{conditions} = [ { type => 'Ready', status => 'False', lastTransitionTime => '2999-01-01T00:00:00Z' } ];
+		$status->{containerStatuses}[0]{ready} = JSON::PP::false;
+	}
+	return;
+}
+
+subtest 'blank voters beside a replica' => sub {
+	my $world = larger_world(3, 4);
+	delete $world->{member};
+	make_unready(@{ $world->{Pod} });
+	$world->{programs}{"db-$_"}{sh} = $_ < 3 ? 'blank' : 'data' for 0 .. 3;
+	my $advice = qr/^True DataOnReplica: .*replica db-3 has; .*at least 5,/;
+	like(turn($world)->{Stalled}, $advice, 'are reported with the steps to keep its data');
+	$world->{Pod}[0]{status}{conditions}[0]{lastTransitionTime} = $then;
+	$world->{Pod}[0]{status}{containerStatuses}[0]{lastState} = { terminated => { exitCode => 66, finishedAt => $then } };
+	like(turn($world)->{Stalled}, $advice, 'also after an attempt that found no data');
+	for ([ 'db-3', undef, 'a replica does not answer' ], [ 'db-1', 'data', 'a voter has its volume again' ])
+	{
+		local $world->{programs}{'db-3'}{sh} = 'blank';
+		local $world->{programs}{ $_->[0] }{sh} = $_->[1];
+		like(turn($world)->{Ready}, qr/^False Unavailable/, "no data is reported as lost if $_->[2]");
+	}
+	$world->{programs}{'db-3'}{sh} = 'blank';
+	like(turn($world)->{Stalled}, qr/^True DataLost/, 'but if the replica is blank too');
+	$world->{ConfigMap}[0]{metadata}{annotations}{'quantadb/absent-replicas'} = 'db-4';
+	$world->{unlabeled}{'data-db-4'} = {};
+	like(turn($world)->{Stalled}, qr/^True DataOnReplica: .*claim of replica db-4/, 'unless another has left a claim');
+};
+
+subtest 'a pod that is not ready' => sub {
+	my $world = larger_world(3, 3);
+	make_unready($world->{Pod}[1]);
+	my $cause = 'db-3:8432 and db-4:8432 are members of different clusters';
+	is(turn({ %$world, readiness => $json->encode({ reason => $cause }) })->{Ready},
+		"False Degraded: pod db-1 is not ready: $cause", "has its server's reason");
+	$world->{logs}{'db-1'} = join "\n", 'quantadb-entrypoint: waiting for another container', 'quantadb-entrypoint: hint: Stop it.',
+	  '12:00 [7] FATAL:  password authentication failed';
+	like(turn($world)->{Ready}, qr/its log says: quantadb-entrypoint: waiting for another container$/, "or its script's");
+	$world->{Pod}[1]{status}{containerStatuses}[0]{state} = { waiting => { reason => 'CrashLoopBackOff' } };
+	$world->{logs}{'db-1'} = "12:00 [1] PANIC:  no space left\n12:00 [8] FATAL:  the database system is in recovery mode\n";
+	like(turn($world)->{Ready}, qr/its log says: PANIC: +no space left$/, 'or the error that has ended it');
+};
+
+subtest 'the replacement of a pod' => sub {
+	my $world = larger_world(3, 3);
+	$world->{StatefulSet}[0]{status}{updateRevision} = 'new';
+	$_->{metadata}{labels}{'controller-revision-hash'} = $_ == $world->{Pod}[2] ? 'old' : 'new' for @{ $world->{Pod} };
+	$world->{programs}{"db-$_"}{psql} = { own => '{}', quantadb_drains => "f\n", 'drain(' => '' } for 0 .. 2;
+	my $result = turn($world);
+	like("$result->{writes}$result->{commands}[-1]", qr/^db-2: SELECT public.quantadb_drain/, 'begins with a drain');
+	$world->{resource}{status} = $result->{status};
+	is(turn($world)->{writes}, 'POST pods/db-2/eviction', 'goes on if that is refused');
+	$world->{member}{problems} = [ { node => 'db-2', name => 'member_drained', severity => 'notice' } ];
+	is(turn($world)->{writes}, '', 'and otherwise waits');
+	is(turn({ %$world, waited => 60 })->{writes}, 'POST pods/db-2/eviction', 'for at most a minute');
+	make_unready($world->{Pod}[2]);
+	is(turn($world)->{writes}, '', 'also when the pod has become unready');
+	$world->{programs}{'db-0'}{psql}{quantadb_drains} = "t\n";
+	is(turn($world)->{writes}, 'DELETE pods/db-2', 'until the drain is complete');
+	$world->{Pod}[2]{metadata}{deletionTimestamp} = $then;
+	$result = turn($world);
+	is($result->{commands}[-1], "db-0: SELECT public.quantadb_undrain('db-2')", 'the drain then ends');
+	$world->{resource}{status} = $result->{status};
+	unlike("@{ turn($world)->{commands} }", qr/undrain/, "unlike a person's");
+};
+
+subtest 'requests' => sub {
+	my $world = larger_world(3, 3);
+	my $requests = $world->{resource}{spec}{requests} = { switchover => { id => 'a', to => 'db-1' } };
+	my $follow = sub {
+		my ($field) = @_;
+		my $result = turn($world);
+		$world->{resource}{status} = $result->{status};
+		return join ' ', @{ $result->{status}{$field} // {} }{qw(id state)}, $result->{status}{$field}{message} || (),
+		  map { /^(\S+) SELECT public.(\w+)/ } @{ $result->{commands} };
+	};
+	like($follow->('switchoverRequest'), qr/^a Failed could not switch over in pod db-1/, 'a refusal is reported');
+	$world->{programs}{'db-1'}{psql} = '';
+	unlike($follow->('switchoverRequest'), qr/promote/, 'and is final');
+	$requests->{switchover}{id} = 'b';
+	is($follow->('switchoverRequest'), 'b Completed db-1: quantadb_promote', 'another ID is another switchover');
+
+	$requests->{backup}{id} = 'c';
+	my $backups = sub {
+		my (%state) = @_;
+		$world->{programs}{'db-0'}{psql} = { 'backup()' => '', quantadb_backups => $json->encode(\%state) };
+		return;
+	};
+	$backups->(running => $true, ended => '1');
+	is(turn($world)->{status}{backupRequest}, undef, 'a backup that has begun earlier does not count');
+	$backups->(ended => '2');
+	is($follow->('backupRequest'), 'c Running db-0: quantadb_backup', 'a backup is started');
+	is($follow->('backupRequest'), 'c Running db-0: quantadb_backup', 'again if it was canceled');
+	$backups->(ended => '3', error => 'no store');
+	is(turn($world)->{status}{backupRequest}{message}, 'no store', 'its failure is reported');
+	$backups->(ended => '3');
+	is($follow->('backupRequest'), 'c Completed', 'as is its success');
+	my $result = turn($world);
+	is("$result->{Ready}@{ $result->{commands} }", 'True Running: the cluster runs as specified', 'which is the last step');
+};
+
 subtest 'a cluster that is older than its resource' => sub {
 	my $world = { %{ world() }, Pod => [] };
 	$world->{resource}{status} = {};
@@ -190,6 +311,7 @@ subtest 'a server that refuses the operator' => sub {
 	$world->{programs}{'db-0'} = { pg_isready => '' };
 	like(turn({ %$world, waited => 900 })->{Stalled}, qr/^True Blocked: .*could not read the configuration/, 'stalls the change');
 	$world->{StatefulSet}[0]{status}{updateRevision} = 'undone';
+	$world->{resource}{status} = turn($world)->{status};
 	is(turn($world)->{writes}, 'POST pods/db-0/eviction', 'and is replaced when that is undone');
 
 	my $three = world(voters => 3);
@@ -200,6 +322,7 @@ subtest 'a server that refuses the operator' => sub {
 	$three->{Pod} = [ map { +{ %{ $world->{Pod}[0] }, metadata => { name => "db-$_", labels => { 'controller-revision-hash' => $_ < 2 ? 'undone' : 'bad' } } } } 0 .. 2 ];
 	@{ $three->{member} }{qw(can_lose nodes)} = (1, [ map { +{ name => "db-$_", role => 'voter' } } 0 .. 2 ]);
 	$three->{programs} = { 'db-0' => { psql => '{}' }, 'db-1' => { psql => '{}' }, 'db-2' => { pg_isready => '' } };
+	$three->{resource}{status} = turn($three)->{status};
 	is(turn($three)->{writes}, 'POST pods/db-2/eviction', 'also if the others answer');
 	is(turn({ %$three, programs => { %{ $three->{programs} }, $_ => {} } })->{writes}, '', "but not while $_ is restarting") for qw(db-1 db-2);
 };

@@ -4,8 +4,9 @@
  *
  * Standard input has the objects by kind, the members' answer as "member", and as "refusals" the number of
  * pods that are not admitted.  "unlabeled" has claims by name, and "programs" what those in a pod print.
+ * That can be an object, whose keys are parts of the last argument.  "logs" has the pods' logs by name.
  * The members require "token", if it is set.  "secrets" has the contents of Secrets by name.
- * The output has the resulting status, and the writes.
+ * The output has the resulting status, the writes, and the last arguments of the programs.
  *
  * Link with --wrap for each function below.
  */
@@ -13,6 +14,7 @@
 
 static json_t *input;
 static json_t *writes;
+static json_t *commands;
 
 static json_t *
 record(const char *method, const char *path, const json_t *body)
@@ -79,6 +81,8 @@ __wrap_qdb_ask_member(const char *address, const char *route, const char *token)
 	qdb_http_status = EQUAL(token, TEXT(input, "token")) ? 200 : 401;
 	if (qdb_http_status != 200)
 		return "{}";
+	if (EQUAL(route, "/readiness"))
+		return TEXT(input, "readiness");
 	return EQUAL(route, "/metrics") ? TEXT(input, "metrics") : TEXT(input, "member");
 }
 
@@ -86,9 +90,25 @@ const char *
 __wrap_qdb_exec(json_t *pod, int seconds, const char *const *command)
 {
 	json_t	   *output = AT(input, "programs", NAME(pod), command[EQUAL(command[0], "env") ? 2 : 0]);
+	const char *part;
+	json_t	   *value;
 
+	while (command[1] != NULL)
+		command++;
+	json_array_append(commands, qdb_build("s++", NAME(pod), ": ", *command));
 	qdb_fail("it has failed");
+	json_object_foreach(output, part, value)
+	{
+		if (strstr(*command, part) != NULL)
+			return json_string_value(value);
+	}
 	return json_string_value(output);
+}
+
+char *
+__wrap_qdb_read_log(json_t *pod)
+{
+	return qdb_format("%s", TEXT(input, "logs", NAME(pod)));
 }
 
 int
@@ -100,6 +120,7 @@ main(void)
 
 	input = qdb_keep(json_loadf(stdin, 0, NULL));
 	writes = qdb_build("[]");
+	commands = qdb_build("[]");
 	qdb_options = (QdbOptions) {"chart", "c"};
 	visit.resource = AT(input, "resource");
 	visit.spec = AT(visit.resource, "spec");
@@ -121,7 +142,8 @@ main(void)
 	}
 	if (!qdb_report(&visit, &next))
 		return 1;
-	json_dumpf(qdb_build("{sO sO}", "status", AT(visit.resource, "status"), "writes", writes), stdout, 0);
+	json_dumpf(qdb_build("{sO sO sO}", "status", AT(visit.resource, "status"), "writes", writes, "commands", commands),
+			   stdout, 0);
 	qdb_release_kept();
 	return 0;
 }

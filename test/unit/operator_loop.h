@@ -106,7 +106,7 @@ install(Spec spec, uint64_t seed)
 {
 	begin(spec, seed);
 	run_until_idle();
-	world.writes = world.stops = world.switchovers = 0;
+	world.writes = world.stops = world.cuts = world.switchovers = 0;
 }
 
 /* Compares the model with the spec, without asking the operator. */
@@ -124,7 +124,7 @@ require_spec_in_effect(void)
 			continue;
 		REQUIRE(pod->ready && pod->votes == (i == WITNESS || i < spec->voters));
 		REQUIRE(pod->template.oldest == spec->postgres && pod->template.patch == spec->patch);
-		REQUIRE(pod->template.chart == world.chart);
+		REQUIRE(pod->template.chart == world.chart && !world.drained[i] && world.drained_pod == 0);
 		REQUIRE(i == WITNESS || (pod->limit == spec->limit && pod->config.work_mem == spec->work_mem));
 		REQUIRE(i == WITNESS || SAME(pod->config, world.map));
 		REQUIRE(i == WITNESS || pod->capacity >= spec->size);

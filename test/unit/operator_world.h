@@ -132,6 +132,10 @@ static struct
 	int			seen_postgres;	/* in the status */
 	int			seen_cluster;	/* likewise */
 	bool		blocked;		/* likewise */
+	char		drained_pod;	/* likewise: its name, or 0 */
+	bool		drained[NPODS]; /* the members, which outlast their pods */
+	int			clients[NPODS]; /* ticks until a drain is complete */
+	int			cuts;			/* stops of ready pods with data and clients */
 	int			now;
 	struct
 	{
@@ -236,9 +240,16 @@ require_copy_to_survive(int first, int last)
 	REQUIRE(!before || after);
 }
 
+static bool
+is_vacated(int i)
+{
+	return world.drained[i] && world.clients[i] == 0;
+}
+
 static void
 terminate(int i)
 {
+	world.cuts += world.pods[i].ready && i != WITNESS && !is_vacated(i);
 	take_down(i);
 	world.pods[i].terminating = true;
 }
@@ -299,7 +310,7 @@ find_data(Pod *pod)
 	world.primary = 0;
 	world.restart_at = -1;
 	for (int i = 0; i < NPODS; i++)
-		world.pods[i].votes = world.pods[i].data = false;
+		world.pods[i].votes = world.pods[i].data = world.drained[i] = false;
 	pod->data = true;
 }
 
@@ -351,6 +362,8 @@ move_votes(void)
 		Pod		   *pod = &world.pods[i];
 
 		if (pod->votes == is_listed(list, i) || (pod->votes ? waiting > 0 : !pod->ready))
+			continue;
+		if (pod->votes && 2 * (count_votes(true) - pod->ready) <= count_votes(false) - 1)
 			continue;
 		pod->votes = !pod->votes;
 		if (i == world.primary && !pod->votes)
@@ -405,9 +418,24 @@ run_router(void)
 }
 
 static void
+run_drains(void)
+{
+	for (int i = 0; i < WITNESS && serves(); i++)
+	{
+		if (world.drained[world.primary] && world.pods[i].ready && world.pods[i].votes && !world.drained[i])
+		{
+			world.primary = i;
+			world.switchovers++;
+		}
+		world.clients[i] -= world.clients[i] > 0 && i != world.primary;
+	}
+}
+
+static void
 tick(void)
 {
 	world.now++;
+	run_drains();
 	run_router();
 	for (Set *set = &world.set; set != NULL; set = set == &world.set ? &world.witness_set : NULL)
 	{
@@ -452,6 +480,10 @@ observe_pod(QdbSeen *seen, int i)
 		.notified = pod->notified.run == world.map.run,.loaded = pod->config.run == world.map.run,
 	.upgraded = pod->ready && pod->config.upgrade_to == world.postgres};
 	to->name[0] = (char) ('0' + i);
+	to->in_quorum = serves() && pod->votes && pod->ready;
+	to->drained = serves() && world.drained[i];
+	to->vacated = to->drained && to->outdated && world.drained_pod == to->name[0] && is_vacated(i);
+	to->ready &= !world.drained[i] || i == world.primary;
 	if (set->exists && pod->claim < set->size)
 		seen->objects.small_claim[0] = to->name[0];
 	else if (pod->capacity < pod->claim)
@@ -464,12 +496,14 @@ static void
 observe_cluster(QdbSeenCluster *cluster)
 {
 	cluster->upgrading = world.upgrading > 0 && world.deployed.applied.upgrade_from != 0;
+	cluster->drained_pod[0] = world.drained_pod;
 	cluster->restarting = world.restart_at >= 0;
 	cluster->postgres = serves() ? world.postgres : world.seen_postgres;
 	if (world.seen_cluster != 0)
 		snprintf(cluster->last_id, sizeof(cluster->last_id), "%d", world.seen_cluster);
 	if (!serves())
 		return;
+	cluster->in_quorum = count_votes(true);
 	snprintf(cluster->id, sizeof(cluster->id), "%d", world.cluster);
 	cluster->primary[0] = (char) ('0' + world.primary);
 	cluster->can_lose = count_votes(true) - (count_votes(false) / 2 + 1);
@@ -658,6 +692,19 @@ write_once(const QdbSeen *seen, const QdbNextStep *next)
 		REQUIRE(world.pods[i].found_no_data || !SAME(world.pods[i].template, set_of(i)->template));
 		require_copy_to_survive(i, i);
 		terminate(i);
+	}
+	else if (next->step == QDB_STEP_DRAIN_POD)
+	{
+		REQUIRE(world.drained_pod == 0);
+		world.drained_pod = (char) ('0' + i);
+		world.drained[i] = (!world.pods[i].votes || seen->cluster.voters > 1) && may_write();
+		world.clients[i] = 5;
+	}
+	else if (next->step == QDB_STEP_UNDRAIN_POD)
+	{
+		world.drained[world.drained_pod - '0'] = false;
+		if (may_write())
+			world.drained_pod = 0;
 	}
 	else if (next->step == QDB_STEP_NOTIFY_POD)
 		world.pods[i].notified = world.map;

@@ -168,7 +168,7 @@ update_has_one_switchover(void)
 		world.primary = primary;
 		world.spec.patch = 1;
 		run_until_idle();
-		CHECK(world.stops == 3 && world.switchovers == 1);
+		CHECK(world.stops == 3 && world.switchovers == 1 && world.cuts == 0);
 	}
 }
 
@@ -177,6 +177,8 @@ no_pod_is_evicted_from_a_weak_cluster(void)
 {
 	install(usual, 1);
 	seen.pods[2].outdated = true;
+	CHECK(decides(QDB_STEP_DRAIN_POD, "ReplacingPods") && next.pod == 2);
+	strcpy(seen.cluster.drained_pod, seen.pods[2].name);
 	CHECK(decides(QDB_STEP_EVICT_POD, "ReplacingPods") && next.pod == 2);
 	seen.cluster.restarting = true;
 	CHECK(decides(QDB_STEP_WAIT, "Restarting"));
@@ -205,7 +207,9 @@ pods_that_may_vote_are_replaced_one_at_a_time(void)
 	install(usual, 1);
 	for (int i = 0; i < 3; i++)
 		seen.pods[i].outdated = seen.pods[i].sidecar_fails = true;
+	strcpy(seen.cluster.drained_pod, seen.pods[2].name);
 	CHECK(decides(QDB_STEP_DELETE_POD, "ReplacingPods") && next.pod == 2);
+	seen.cluster.drained_pod[0] = '\0';
 	seen.pods[1].ready = seen.pods[2].ready = false;
 	seen.pods[1].unready_seconds = QDB_BROKEN_SECONDS;
 	seen.pods[2].terminating = true;
@@ -226,7 +230,7 @@ configuration_for_the_new_image_does_not_block_it(void)
 	strcpy(seen.cluster.reload_error, "no such library");
 	CHECK(decides(QDB_STEP_WAIT, "ReloadFailed"));
 	seen.pods[1].outdated = true;
-	CHECK(decides(QDB_STEP_EVICT_POD, "ReplacingPods"));
+	CHECK(decides(QDB_STEP_DRAIN_POD, "ReplacingPods"));
 }
 
 static void

@@ -76,7 +76,8 @@ needs_repair(const QdbSeen *seen)
 static bool
 is_broken(const QdbSeenPod *pod)
 {
-	return !pod->ready && !pod->terminating && (!pod->running || pod->unready_seconds >= QDB_BROKEN_SECONDS);
+	return !pod->ready && !pod->terminating &&
+		(!pod->running || pod->vacated || pod->unready_seconds >= QDB_BROKEN_SECONDS);
 }
 
 static bool
@@ -125,6 +126,8 @@ next_outdated_pod(const QdbSeen *seen)
 		const QdbSeenPod *pod = &seen->pods[i];
 		int			rank = strcmp(pod->name, seen->cluster.primary) == 0 ? 1 : pod->witness ? 2 : 3 + pod->ordinal;
 
+		if (pod->outdated && strcmp(pod->name, seen->cluster.drained_pod) == 0)
+			return i;
 		if (pod->outdated && rank > best_rank)
 		{
 			best = i;
@@ -194,9 +197,65 @@ protect_data(const QdbSeen *seen, QdbNextStep *next)
 	return true;
 }
 
+/* Returns the first pod among the voters, or among the replicas, whose directory is in that state. */
+static const QdbSeenPod *
+find_directory(const QdbSeen *seen, bool voter, QdbPodData data)
+{
+	for (const QdbSeenPod *pod = seen->pods; pod < seen->pods + seen->npods; pod++)
+	{
+		if (!pod->witness && (pod->ordinal < seen->objects.voters) == voter && pod->data == data)
+			return pod;
+	}
+	return NULL;
+}
+
+static bool
+voters_are_blank(const QdbSeen *seen)
+{
+	int			blank = 0;
+
+	for (const QdbSeenPod *pod = seen->pods; pod < seen->pods + seen->npods; pod++)
+		blank += !pod->witness && pod->ordinal < seen->objects.voters && pod->data == QDB_DATA_BLANK;
+	return blank > 0 && blank == seen->objects.voters;
+}
+
+/* Blank voters wait for such a replica without a limit (packaging/container/peers.sh). */
+static bool
+report_replica_data(const QdbSeen *seen, QdbNextStep *next)
+{
+	const QdbSeenPod *replica = find_directory(seen, false, QDB_DATA_PRESENT);
+
+	if (!voters_are_blank(seen))
+		return false;
+	if (replica != NULL)
+	{
+		/* The number of votes must be odd. */
+		int			voters = replica->ordinal + 1 + (replica->ordinal + seen->objects.witness) % 2;
+
+		return STALL("DataOnReplica", "no voter has data, but replica %s has; to keep it, delete the claims of any other pods that a scale-down has removed, raise voters and replicas to at least %d, and run quantadb_recover() in that pod; to give it up, delete its claim and then the pod",
+					 replica->name, voters);
+	}
+	return seen->objects.guarded && seen->objects.absent_replica[0] != '\0' &&
+		STALL("DataOnReplica", "no voter has data, but the claim of replica %s can have; raise replicas to start that pod, or delete the claim to give up its data",
+			  seen->objects.absent_replica);
+}
+
+/* A pod's verdict is as old as its last attempt, and a volume can have come back since. */
+static bool
+data_may_exist(const QdbSeen *seen)
+{
+	return find_directory(seen, true, QDB_DATA_PRESENT) != NULL || find_directory(seen, false, QDB_DATA_PRESENT) != NULL ||
+		(seen->objects.guarded &&
+		 (find_directory(seen, false, QDB_DATA_UNKNOWN) != NULL || seen->objects.absent_replica[0] != '\0'));
+}
+
 static bool
 report_lost_data(const QdbSeen *seen, QdbNextStep *next)
 {
+	if (report_replica_data(seen, next))
+		return true;
+	if (data_may_exist(seen))
+		return false;
 	for (next->pod = 0; next->pod < seen->npods && !has_primary(seen); next->pod++)
 	{
 		const QdbSeenPod *pod = &seen->pods[next->pod];
@@ -204,8 +263,8 @@ report_lost_data(const QdbSeen *seen, QdbNextStep *next)
 		if (!pod->found_no_data || pod->terminating)
 			continue;
 		if (seen->objects.guarded)
-			return STALL("DataLost", "no voter has data, and pod %s could not restore a backup; bring back a volume or a backup, or set replaceLostCluster to \"%s\" for an empty cluster",
-						 pod->name, qdb_existing_cluster(seen));
+			return STALL("DataLost", "no voter has data, and pod %s could not restore a backup; bring back a volume or a backup, or set replaceLostCluster to \"%s\" for an empty cluster%s%s",
+						 pod->name, qdb_existing_cluster(seen), pod->why[0] != '\0' ? "; " : "", pod->why);
 
 		/* Kubernetes would take up to five minutes to start it again. */
 		if (!pod->running)
@@ -527,7 +586,8 @@ replace_broken_pod(const QdbSeen *seen, QdbNextStep *next)
 
 		if (pod->outdated && is_broken(pod) &&
 			!(pod->running && has_primary(seen) && (is_being_replaced(seen) || is_needed_for_writes(seen, pod))))
-			return TAKE(QDB_STEP_DELETE_POD, "ReplacingPods", "replacing pod %s, which is not ready", pod->name);
+			return TAKE(QDB_STEP_DELETE_POD, "ReplacingPods", "replacing pod %s%s", pod->name,
+						pod->vacated ? "" : ", which is not ready");
 	}
 	return false;
 }
@@ -585,6 +645,40 @@ way_to_replace(const QdbSeen *seen)
 	return QDB_STEP_EVICT_POD;
 }
 
+/*
+ * The router ends with its pod, so a drain first ends its sessions between transactions.  That makes a pod
+ * unready, unless it is the primary, and replace_broken_pod() then takes over.
+ */
+static bool
+replace_pod(const QdbSeen *seen, QdbNextStep *next)
+{
+	const QdbSeenPod *pod = &seen->pods[next->pod];
+	const char *recorded = seen->cluster.drained_pod;
+
+	if (recorded[0] == '\0' && !pod->witness && !pod->drained && seen->release.applied.upgrade_from == 0)
+		return TAKE(QDB_STEP_DRAIN_POD, "ReplacingPods", "draining pod %s", pod->name);
+	if (strcmp(recorded, pod->name) == 0 && pod->drained && !pod->vacated && seen->waited_seconds < QDB_DRAIN_SECONDS)
+		return AWAIT("ReplacingPods", "the drain of pod %s is not complete", pod->name);
+	return TAKE(way_to_replace(seen), "ReplacingPods", "replacing pod %s", pod->name);
+}
+
+/* No Service leads to a pod that is stopping.  A new spec can be refused, and must not leave the pod drained. */
+static bool
+end_drain(const QdbSeen *seen, QdbNextStep *next)
+{
+	const char *name = seen->cluster.drained_pod;
+
+	if (name[0] == '\0' || !has_primary(seen) || seen->failed[QDB_STEP_UNDRAIN_POD] != NULL)
+		return false;
+	for (const QdbSeenPod *pod = seen->pods; pod < seen->pods + seen->npods; pod++)
+	{
+		if (strcmp(pod->name, name) == 0 && pod->outdated && !pod->terminating &&
+			strcmp(seen->release.applied.spec, seen->wanted.spec) == 0)
+			return false;
+	}
+	return TAKE(QDB_STEP_UNDRAIN_POD, "ReplacingPods", "ending the drain of pod %s", name);
+}
+
 /* Every member is working. */
 static bool
 complete(const QdbSeen *seen, QdbNextStep *next)
@@ -595,8 +689,7 @@ complete(const QdbSeen *seen, QdbNextStep *next)
 	if (outdated >= 0)
 	{
 		next->pod = outdated;
-		return probe(seen, next) ||
-			TAKE(way_to_replace(seen), "ReplacingPods", "replacing pod %s", seen->pods[outdated].name);
+		return probe(seen, next) || replace_pod(seen, next);
 	}
 	if (await_configuration(seen, next))
 		return true;
@@ -705,17 +798,33 @@ record_pods(const QdbSeen *seen, QdbNextStep *next)
 		next->record_pods = pods;
 }
 
+/* A request waits for a change that is in progress, but not for one that has stalled. */
+static void
+follow_requests(const QdbSeen *seen, QdbNextStep *next)
+{
+	if (next->step != QDB_STEP_WAIT || next->outlook == QDB_OUTLOOK_PROGRESSING || !has_primary(seen))
+		return;
+	if (seen->wanted.switchover && seen->failed[QDB_STEP_SWITCHOVER] == NULL)
+		TAKE(QDB_STEP_SWITCHOVER, "Requested", "making the requested switchover");
+	else if (seen->wanted.backup && !seen->cluster.backing_up && seen->failed[QDB_STEP_BACKUP] == NULL)
+	{
+		/* A backup says nothing about the health of the cluster, so the conditions stay. */
+		next->step = QDB_STEP_BACKUP;
+	}
+}
+
 QdbNextStep
 qdb_next_operator_step(const QdbSeen *seen)
 {
 	QdbNextStep next = {0};
 
-	if (!protect_data(seen, &next) && !settle_release(seen, &next) && !stop_or_start(seen, &next) &&
-		!change_spec(seen, &next))
+	if (!protect_data(seen, &next) && !settle_release(seen, &next) && !end_drain(seen, &next) &&
+		!stop_or_start(seen, &next) && !change_spec(seen, &next))
 		converge(seen, &next);
 	respect_failure(seen, &next);
 	respect_deadline(seen, &next);
 	record_pods(seen, &next);
+	follow_requests(seen, &next);
 	next.tidies = next.step == QDB_STEP_OWN || strcmp(next.reason, "Repairing") == 0;
 	return next;
 }

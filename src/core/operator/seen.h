@@ -22,6 +22,9 @@
 /* A pod that runs, but has not been ready for this long, is not merely waiting for a failover. */
 #define QDB_BROKEN_SECONDS		60
 
+/* A pod is replaced after this time even if its drain is incomplete. */
+#define QDB_DRAIN_SECONDS		QDB_BROKEN_SECONDS
+
 /* A change that has taken no step for this long is blocked.  The members' own work may take longer. */
 #define QDB_BLOCKED_SECONDS		120
 #define QDB_BUSY_SECONDS		900
@@ -65,6 +68,8 @@ typedef struct QdbWanted
 	bool		stopped;
 	bool		sleeps;
 	bool		upgrade_image;
+	bool		backup;			/* a request has no outcome yet */
+	bool		switchover;		/* likewise */
 } QdbWanted;
 
 typedef struct QdbSeenRelease
@@ -97,6 +102,8 @@ typedef struct QdbSeenObjects
 	bool		password_lost;	/* the application's Secret lacks it */
 	char		why_no_pod[QDB_STATUS_TEXT_SIZE / 2];
 	int			claimed_pods;	/* 1 + the highest ordinal that has a claim */
+	char		absent_replica[QDB_POD_NAME_SIZE];	/* has a claim, but is not
+													 * among the pods */
 	char		deleted_claim[QDB_POD_NAME_SIZE * 2];	/* goes with its pod */
 	bool		router_scales;	/* has that right; read only in that case */
 	char		unbound_claim[QDB_POD_NAME_SIZE * 2];	/* and made from an older
@@ -127,6 +134,14 @@ typedef struct QdbImageCheck
 	char		why[QDB_STATUS_TEXT_SIZE];
 } QdbImageCheck;
 
+typedef enum QdbPodData
+{
+	QDB_DATA_UNASKED,			/* nothing suggests that the voters are blank */
+	QDB_DATA_UNKNOWN,
+	QDB_DATA_BLANK,
+	QDB_DATA_PRESENT
+} QdbPodData;
+
 typedef struct QdbSeenPod
 {
 	char		name[QDB_POD_NAME_SIZE];
@@ -138,12 +153,16 @@ typedef struct QdbSeenPod
 	bool		in_quorum;		/* it votes, and is the primary or streams */
 	bool		terminating;
 	bool		outdated;
-	bool		found_no_data;	/* and has not created an empty cluster */
+	bool		found_no_data;	/* in its last attempt, and has not created an
+								 * empty cluster */
+	QdbPodData	data;			/* in its directory now */
+	bool		drained;		/* by us or by a person */
+	bool		vacated;		/* our drain is complete */
 	int			unready_seconds;
 	bool		notified;		/* of the files of the last run of Helm */
 	bool		loaded;			/* has those files; needs a probe */
 	bool		upgraded;		/* needs only the new major version */
-	char		why[QDB_STATUS_TEXT_SIZE / 3];	/* it is not ready */
+	char		why[QDB_STATUS_TEXT_SIZE / 2];	/* it is not ready */
 } QdbSeenPod;
 
 /* What the members say. */
@@ -161,6 +180,9 @@ typedef struct QdbSeenCluster
 	bool		learners;
 	int			in_quorum;		/* members, including the witness */
 	char		why_not[QDB_STATUS_TEXT_SIZE / 3];
+	char		drained_pod[QDB_POD_NAME_SIZE]; /* in the status: we have tried to
+												 * drain it */
+	bool		backing_up;		/* read only for a request */
 
 	/* These are read only while an upgrade is applied. */
 	bool		upgrading;		/* from its preparation to the switch */
@@ -197,12 +219,16 @@ typedef enum QdbOperatorStep
 	QDB_STEP_DELETE_WITNESS,
 	QDB_STEP_GROW_CLAIM,
 	QDB_STEP_CANCEL_GROWTH,
+	QDB_STEP_DRAIN_POD,			/* record it as drained_pod, and then try */
+	QDB_STEP_UNDRAIN_POD,		/* and then delete that record */
 	QDB_STEP_DELETE_POD,
 	QDB_STEP_EVICT_POD,
 	QDB_STEP_NOTIFY_POD,
 	QDB_STEP_RESTART,			/* quantadb_restart() */
 	QDB_STEP_COMPLETE,			/* set the passwords, run ALTER EXTENSION, and
 								 * record the completion */
+	QDB_STEP_BACKUP,			/* start the requested one, or record its end */
+	QDB_STEP_SWITCHOVER,
 	QDB_NSTEPS
 } QdbOperatorStep;
 

@@ -95,6 +95,23 @@ spec:
                     While this equals status.clusterId, pods that find neither data nor a backup create an empty cluster.
                   type: string
                   maxLength: 36
+                requests:
+                  description: Each of these is carried out once, and again when its id changes.
+                  type: object
+                  properties:
+                    backup:
+                      description: Takes a backup.  The outcome is in status.backupRequest.
+                      type: object
+                      required: [id]
+                      properties:
+                        id: {type: string, minLength: 1, maxLength: 63, description: "Any text, such as a date."}
+                    switchover:
+                      description: Makes another pod the primary.  The outcome is in status.switchoverRequest.
+                      type: object
+                      required: [id, to]
+                      properties:
+                        id: {type: string, minLength: 1, maxLength: 63, description: "Any text, such as a date."}
+                        to: {type: string, pattern: '^[a-z][-a-z0-9]*$', maxLength: 63, description: "The name of a voter's pod."}
                 fullnameOverride:
                   description: The name of the objects.  The default is the name of the resource.
                   type: string
@@ -214,6 +231,23 @@ spec:
                 createCluster:
                   description: "Whether an installation permits the voters, once, to create an empty cluster. The default is true if Helm finds no volumes. The operator ignores it."
                   type: "boolean"
+                databases:
+                  description: "Databases that are created if they are missing, and never dropped."
+                  items:
+                    properties:
+                      name:
+                        description: "The name of the database."
+                        maxLength: 63
+                        pattern: "^[A-Za-z_][\\w-]*$"
+                        type: "string"
+                      owner:
+                        description: "Its owner: one of roles, the owner in app, or the superuser."
+                        maxLength: 63
+                        pattern: "^[A-Za-z_][\\w-]*$"
+                        type: "string"
+                    required: ["name","owner"]
+                    type: "object"
+                  type: "array"
                 enabled:
                   description: "Ignored. A parent chart can use it as a condition."
                   type: "boolean"
@@ -377,6 +411,47 @@ spec:
                       pattern: "^([0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}(:[0-9]{2}([.][0-9]+)?)? ?(Z|UTC|[-+][0-9]{2}(:?[0-9]{2})?))?$"
                       type: "string"
                   type: "object"
+                roles:
+                  description: "Roles that are created if they are missing, and never dropped. An attribute that is not given is left alone."
+                  items:
+                    properties:
+                      connectionLimit:
+                        description: "The role's CONNECTION LIMIT, or -1 for none."
+                        maximum: 262143
+                        minimum: -1
+                        type: "integer"
+                      createdb:
+                        description: "Whether the role can create databases."
+                        type: "boolean"
+                      createrole:
+                        description: "Whether the role can create roles."
+                        type: "boolean"
+                      inRoles:
+                        description: "Roles that are granted to this one. None is ever revoked."
+                        items:
+                          maxLength: 63
+                          pattern: "^[A-Za-z_][\\w-]*$"
+                          type: "string"
+                        type: "array"
+                      login:
+                        description: "Whether the role can log in. A new role can by default."
+                        type: "boolean"
+                      name:
+                        description: "The name of the role."
+                        maxLength: 63
+                        pattern: "^[A-Za-z_][\\w-]*$"
+                        type: "string"
+                      passwordSecret:
+                        description: "A Secret with the key password, which the role's password follows."
+                        maxLength: 253
+                        pattern: "^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$"
+                        type: "string"
+                      replication:
+                        description: "Whether the role can open replication connections."
+                        type: "boolean"
+                    required: ["name"]
+                    type: "object"
+                  type: "array"
                 router:
                   description: "Pods that only route. With them, sessions survive the restart of every pod with data."
                   properties:
@@ -595,6 +670,22 @@ spec:
                 lastBackup: {type: string, format: date-time, description: When the last successful backup ended.}
                 lastVerifiedBackup: {type: string, format: date-time, description: When a backup was last restored as a test.}
                 completedRevision: {type: integer, description: The revision of the Helm release that is fully in effect.}
+                drainedPod: {type: string, description: The pod that the operator is draining in order to replace it.}
+                backupRequest:
+                  description: The outcome of spec.requests.backup.
+                  type: object
+                  properties:
+                    id: {type: string, description: "The ID of the request."}
+                    state: {type: string, description: "Running, Completed or Failed."}
+                    message: {type: string, description: "Why it has failed."}
+                    after: {type: string, description: "While it runs, the Unix time at which the backup before it ended."}
+                switchoverRequest:
+                  description: The outcome of spec.requests.switchover.
+                  type: object
+                  properties:
+                    id: {type: string, description: "The ID of the request."}
+                    state: {type: string, description: "Running, Completed or Failed."}
+                    message: {type: string, description: "Why it has failed."}
                 problems:
                   description: The critical problems and warnings that the members report.
                   type: array

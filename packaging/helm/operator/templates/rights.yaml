@@ -25,6 +25,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list, create, patch, delete]}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
   - {apiGroups: [""], resources: [pods/exec], verbs: [get, create]}
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   # The operator cannot delete a volume.
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, patch]}
   # Only a holder of this right can give it to the router of serverless mode.
