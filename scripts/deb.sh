@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
 # deb.sh
-#	Builds the Debian packages postgresql-NN-quantadb of this release into build/deb/.
+#	Builds the Debian packages postgresql-NN-quantadb and quantadb-client of this release into build/deb/.
 #
 # The packages are built from a copy of the files that git lists (without git, of everything but
 # build/), so objects that were compiled for another server do no harm.  The copy includes the

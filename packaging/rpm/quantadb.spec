@@ -8,6 +8,7 @@
 %{!?pgconfig:%global pgconfig %{pginstdir}/bin/pg_config}
 # The headers of a minor release can call functions that the earlier ones lack.  "~" admits a prerelease.
 %global pgversion %(%{pgconfig} --version 2>/dev/null | grep -oE '^PostgreSQL [0-9]+[.][0-9]+' | cut -d ' ' -f 2 | grep . || echo '%{pgmajorversion}~')
+%global clientdir %{_libexecdir}/%{sname}_%{pgmajorversion}-client
 %global dropindir /usr/lib/systemd/system/postgresql-%{pgmajorversion}.service.d
 
 Name:		%{sname}_%{pgmajorversion}
@@ -46,6 +47,19 @@ cluster. The servers elect a primary with Raft, commits wait for a majority,
 and a failed primary is replaced automatically. It needs no agent and no
 external configuration store.
 
+%package client
+Summary:	Command-line tool for QuantaDB clusters
+Group:		Applications/Databases
+License:	PostgreSQL
+Requires:	postgresql%{pgmajorversion}-libs
+Requires(post):	%{_sbindir}/update-alternatives
+Requires(preun):	%{_sbindir}/update-alternatives
+
+%description client
+The program quantadb shows and operates a QuantaDB cluster from any machine
+that can connect to it. This package needs no PostgreSQL server. The package
+for the server includes the program too.
+
 %prep
 %setup -q -n %{sname}-%{version} -a 1
 cp -p raft-%{raftversion}/LICENSE LICENSE.raft
@@ -60,6 +74,7 @@ cp -RLp docs docs.files && rm -r docs && mv docs.files docs
 	bindir=%{pginstdir}/bin mandir=%{pginstdir}/share/man
 install -D -m 755 packaging/container/wait-for-storage.sh %{buildroot}%{pginstdir}/bin/%{sname}-wait-for-storage
 install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{sname}.conf
+install -D -m 755 %{buildroot}%{pginstdir}/bin/%{sname} %{buildroot}%{clientdir}/%{sname}
 
 %post
 %{_sbindir}/update-alternatives --install %{_bindir}/%{sname} %{sname} %{pginstdir}/bin/%{sname} %{pgmajorversion} \
@@ -67,6 +82,18 @@ install -D -m 644 packaging/systemd/quantadb.conf %{buildroot}%{dropindir}/10-%{
 
 %preun
 [ "$1" != 0 ] || %{_sbindir}/update-alternatives --remove %{sname} %{pginstdir}/bin/%{sname}
+
+%post client
+# The priority is low, so that a server keeps the program that was built with its library.
+%{_sbindir}/update-alternatives --install %{_bindir}/%{sname} %{sname} %{clientdir}/%{sname} 1
+
+%preun client
+[ "$1" != 0 ] || %{_sbindir}/update-alternatives --remove %{sname} %{clientdir}/%{sname}
+
+%files client
+%license LICENSE
+%doc docs/reference/cli.md
+%{clientdir}
 
 %files
 %license LICENSE LICENSE.raft

@@ -33,8 +33,11 @@ test_package() {	# suite
 	# shellcheck disable=SC2016 # expanded inside
 	DEBIAN_LEVEL=deb test/scripts/in_debian.sh "$1" sh -ec '
 		COPT="-O0 -g0 -U_FORTIFY_SOURCE" make -s deb
+		trap "dpkg -r quantadb-client $(dpkg-deb -f build/deb/postgresql-*-quantadb_*.deb Package)" EXIT
+		dpkg -i build/deb/quantadb-client_*.deb
+		debian/tests/client
 		dpkg -i build/deb/postgresql-*-quantadb_*.deb
-		trap "dpkg -r $(dpkg-deb -f build/deb/postgresql-*-quantadb_*.deb Package)" EXIT
+		debian/tests/client
 		debian/tests/cluster
 		echo "ok - three servers of the Debian package survive the loss of their primary"'
 }
