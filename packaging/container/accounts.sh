@@ -93,7 +93,7 @@ run_on_primary() {	# statements
 	[ -n "$1" ] || return 0
 	[ "$is_primary" = t ] || return $awaits_primary
 	say "running ${1//$'\n'/ }"
-	sql <<<"$1"
+	sql <<<"$1" || return 1
 }
 
 apply_database() {
