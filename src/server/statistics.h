@@ -10,6 +10,8 @@
 
 #include "server/server.h"
 
+#include <assert.h>
+
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "pgstat.h"

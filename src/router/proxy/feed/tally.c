@@ -7,6 +7,8 @@
  */
 #include "router/proxy/feed/feed.h"
 
+#include <assert.h>
+
 #include "base/router/pool.h"
 
 static_assert(QDB_ROUTER_NCOUNTS <= QDB_FEED_MAX_COUNTS);
