@@ -89,7 +89,8 @@ check_configuration() {	# script, checksum from before it ran
 # The scripts need the application's database, and can create roles that have a password file.
 create_accounts() {
 	has_accounts || return 0
-	"$parts/accounts.sh" create || die "could not create the accounts" "The next start initializes the data directory again."
+	"$parts/accounts.sh" create ||
+		die "could not create the accounts" "The next start initializes the data directory again."
 }
 
 # The temporary server accepts no TCP connections and is not part of any cluster.

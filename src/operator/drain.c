@@ -48,8 +48,8 @@ qdb_observe_drains(QdbVisit *visit)
 	if ((pod = qdb_find_pod(visit, name)) < 0 || !seen->pods[pod].drained || !seen->pods[pod].outdated)
 		return;
 	answer = query_primary(visit,
-						   qdb_format("SELECT coalesce(remaining, '') = '' FROM public.quantadb_drains WHERE node = '%s'",
-									  name), "follow the drain");
+						   qdb_format("SELECT coalesce(remaining, '') = '' FROM public.quantadb_drains"
+									  " WHERE node = '%s'", name), "follow the drain");
 	seen->pods[pod].vacated = answer != NULL && answer[0] == 't';
 }
 

@@ -120,7 +120,8 @@ subtest 'the definition' => sub {
 
 	my $values = decode_json(slurp('packaging/helm/quantadb/values.schema.json'));
 	my $spec = $schema->{properties}{spec}{properties};
-	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ], [qw(replaceLostCluster requests stopped upgradeImage)], 'all other fields are values of the chart');
+	is_deeply([ grep { !$values->{properties}{$_} } sort keys %$spec ],
+		[qw(replaceLostCluster requests stopped upgradeImage)], 'all other fields are values of the chart');
 	is((attempt([qw(perl scripts/resource_schema.pl --print)]))[1], slurp('packaging/helm/operator/crds/quantadb.yaml'), 'it is up to date')
 	  or diag 'Run scripts/resource_schema.pl.';
 	my $fields = fields($schema->{properties}{spec}, 'spec');

@@ -130,7 +130,8 @@ sub make_unready
 	my (@pods) = @_;
 	for my $status (map { $_->{status} } @pods)
 	{
-		$status->{conditions} = [ { type => 'Ready', status => 'False', lastTransitionTime => '2999-01-01T00:00:00Z' } ];
+		$status->{conditions} =
+		  [ { type => 'Ready', status => 'False', lastTransitionTime => '2999-01-01T00:00:00Z' } ];
 		$status->{containerStatuses}[0]{ready} = JSON::PP::false;
 	}
 	return;
@@ -144,7 +145,8 @@ subtest 'blank voters beside a replica' => sub {
 	my $advice = qr/^True DataOnReplica: .*replica db-3 has; .*at least 5,/;
 	like(turn($world)->{Stalled}, $advice, 'are reported with the steps to keep its data');
 	$world->{Pod}[0]{status}{conditions}[0]{lastTransitionTime} = $then;
-	$world->{Pod}[0]{status}{containerStatuses}[0]{lastState} = { terminated => { exitCode => 66, finishedAt => $then } };
+	$world->{Pod}[0]{status}{containerStatuses}[0]{lastState} =
+	  { terminated => { exitCode => 66, finishedAt => $then } };
 	like(turn($world)->{Stalled}, $advice, 'also after an attempt that found no data');
 	for ([ 'db-3', undef, 'a replica does not answer' ], [ 'db-1', 'data', 'a voter has its volume again' ])
 	{
@@ -165,11 +167,13 @@ subtest 'a pod that is not ready' => sub {
 	my $cause = 'db-3:8432 and db-4:8432 are members of different clusters';
 	is(turn({ %$world, readiness => $json->encode({ reason => $cause }) })->{Ready},
 		"False Degraded: pod db-1 is not ready: $cause", "has its server's reason");
-	$world->{logs}{'db-1'} = join "\n", 'quantadb-entrypoint: waiting for another container', 'quantadb-entrypoint: hint: Stop it.',
-	  '12:00 [7] FATAL:  password authentication failed';
-	like(turn($world)->{Ready}, qr/its log says: quantadb-entrypoint: waiting for another container$/, "or its script's");
+	$world->{logs}{'db-1'} = join "\n", 'quantadb-entrypoint: waiting for another container',
+	  'quantadb-entrypoint: hint: Stop it.', '12:00 [7] FATAL:  password authentication failed';
+	like(turn($world)->{Ready}, qr/its log says: quantadb-entrypoint: waiting for another container$/,
+		"or its script's");
 	$world->{Pod}[1]{status}{containerStatuses}[0]{state} = { waiting => { reason => 'CrashLoopBackOff' } };
-	$world->{logs}{'db-1'} = "12:00 [1] PANIC:  no space left\n12:00 [8] FATAL:  the database system is in recovery mode\n";
+	$world->{logs}{'db-1'} =
+	  "12:00 [1] PANIC:  no space left\n12:00 [8] FATAL:  the database system is in recovery mode\n";
 	like(turn($world)->{Ready}, qr/its log says: PANIC: +no space left$/, 'or the error that has ended it');
 };
 
@@ -228,7 +232,8 @@ subtest 'requests' => sub {
 	$backups->(ended => '3');
 	is($follow->('backupRequest'), 'c Completed', 'as is its success');
 	my $result = turn($world);
-	is("$result->{Ready}@{ $result->{commands} }", 'True Running: the cluster runs as specified', 'which is the last step');
+	is("$result->{Ready}@{ $result->{commands} }", 'True Running: the cluster runs as specified',
+		'which is the last step');
 };
 
 subtest 'a cluster that is older than its resource' => sub {

@@ -244,7 +244,8 @@ report_replica_data(const QdbSeen *seen, QdbNextStep *next)
 static bool
 data_may_exist(const QdbSeen *seen)
 {
-	return find_directory(seen, true, QDB_DATA_PRESENT) != NULL || find_directory(seen, false, QDB_DATA_PRESENT) != NULL ||
+	return find_directory(seen, true, QDB_DATA_PRESENT) != NULL ||
+		find_directory(seen, false, QDB_DATA_PRESENT) != NULL ||
 		(seen->objects.guarded &&
 		 (find_directory(seen, false, QDB_DATA_UNKNOWN) != NULL || seen->objects.absent_replica[0] != '\0'));
 }

@@ -37,7 +37,7 @@ sub back_up_across
 	my $ended = "SELECT greatest(last_success, last_failure) > '$now' FROM quantadb_backups";
 	$c->wait_for(sub { $c->sql(1, $ended) eq 't' }, 300, 'it ends');
 	$backups->archive(1);
-	return $c->sql(1, "SELECT coalesce(last_failure > '$now', false) FROM quantadb_backups") eq 't' ? 'fails' : 'succeeds';
+	return $c->sql(1, "SELECT last_failure > '$now' FROM quantadb_backups") eq 't' ? 'fails' : 'succeeds';
 }
 
 # Without a command, the backup is not repeated.

@@ -34,7 +34,8 @@ $backups->take(1);
 # ---- a branch, which is given an identity as if it had become a cluster ----
 like($backups->run([ 'branch', $data, $branch, 9020 ]), qr/^0 /, 'a branch is made');
 is(QuantaCluster::slurp("$branch/cloned_from"), "$dir/store/shop\n$dir/second/shop\n", 'and records both places');
-QuantaCluster::run_ok(@{ $c->node(1)->{enter} }, qw(install -D), "$data/quantadb/identity", "$branch/quantadb/identity");
+QuantaCluster::run_ok(@{ $c->node(1)->{enter} }, qw(install -D),
+	"$data/quantadb/identity", "$branch/quantadb/identity");
 for ([ 'both stores', @both ], ['the first store'], [ 'the second store', @only_second ])
 {
 	my ($stores, @lines) = @$_;

@@ -107,9 +107,9 @@ $c->wait_for(sub { $c->state(2) eq 'replica' }, 180, 'n2 streams');
 is($c->sql(1, q{SELECT to_regclass('t') IS NULL}), 't', 'a blank replica does not prevent a new cluster');
 
 # ---- all stop together ----
-sub outlast { my ($i) = @_; return IPC::Run::start([ @{ $c->node($i)->{enter} }, "$c->{dir}/root$i/bin/outlast-voters.sh", 600 ]) }
 sub has_ended { my ($hook) = @_; $hook->reap_nb; return !$hook->pumpable }
-my ($voter_hook, $replica_hook) = map { outlast($_) } $c->all;
+my ($voter_hook, $replica_hook) =
+  map { IPC::Run::start([ @{ $c->node($_)->{enter} }, "$c->{dir}/root$_/bin/outlast-voters.sh", 600 ]) } $c->all;
 $c->wait_for(sub { has_ended($voter_hook) }, 60, "the voter's hook ends");
 $c->sql(1, 'CREATE TABLE last AS SELECT 1 n');
 $c->wait_replayed(2, 1);
