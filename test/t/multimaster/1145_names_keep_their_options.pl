@@ -137,7 +137,7 @@ $p->all_are('SELECT n, (SELECT count(*) FROM app.users), (SELECT sum(id) FROM ap
 # ---- options that no longer fit ----
 
 $p->sql('eu', $begin, timeout => 300);
-run('eu', 'CREATE UNIQUE INDEX one_text ON notes (v); ALTER TABLE hits DROP n; ALTER TABLE lines ADD UNIQUE (region);
+run('eu', 'CREATE UNIQUE INDEX one_text ON notes (v); ALTER TABLE hits DROP n;
 	ALTER TABLE lines ADD code int UNIQUE; CREATE TABLE members (team int REFERENCES teams)');
 my $said = ($p->sql_try('eu', $end, timeout => 300))[2];
 like($said, qr/WARNING: .*table app.$_->[0] stays a home table of this region: .*$_->[1]/, "$_->[0] causes a warning")
