@@ -312,8 +312,11 @@ BEGIN
 		PERFORM quantadb_mm.reload();
 		PERFORM quantadb_mm.carry_versions(t, former.counters = t.counters) WHERE former.table_id IS NOT NULL;
 		PERFORM quantadb_mm.check_totals(t, peers) WHERE former.table_id IS NULL;
+
+		-- After a migration, no peer knows whether an earlier database of this region has written the table.
 		PERFORM quantadb_mm.await_family(t, p.key, p.value) FROM jsonb_each(peers) p
-		WHERE quantadb_mm.lacks_own_writes(t, p.value);
+		WHERE quantadb_mm.lacks_own_writes(t, p.value)
+			OR former.table_id IS NULL AND p.value -> 'options' -> t.name ->> 'since' IS NOT NULL;
 	END IF;
 	UPDATE quantadb_mm.tables SET awaits = awaits - t.name WHERE awaits ? t.name;
 END
