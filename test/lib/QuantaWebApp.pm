@@ -10,7 +10,7 @@
 #	visit	is given a new name, and uses the application under that name
 #	traces	a query for what a visit has stored, with NAME in place of the name
 #	stored	the result of that query
-#	migrate	is given the number of the round, 1 or 2, and changes the schema
+#	migrate	is given the number of the round, 1 or 2, and changes the schema; it runs in a declared migration
 #	writes	INSERT statements for the other region, by "table.column"; that column gets the value MARK
 #
 # With $in_standby_region, check() instead runs the application in a standby region, with the route auto.  An optional
@@ -178,12 +178,14 @@ sub share
 	my $call = "quantadb_share_schema('$self->{schema}', home => 'eu', ddl => true)";
 	$p->sql('us', $self->pg_dump('eu', qw(--schema-only --no-subscriptions)), timeout => 1800);
 	$p->sql_all('CREATE EXTENSION quantadb_multimaster', timeout => 1800);
+	$p->sql_all('GRANT EXECUTE ON FUNCTION quantadb_begin_migration, quantadb_end_migration TO app');
 	$p->add_peers;
 	note($p->sql($_, "SELECT shared_as, count(*) FROM $call GROUP BY 1 ORDER BY 1", timeout => 1800)) for $p->regions;
 	return $p->converge(1800);
 }
 
-# One row for each table.  A migration may make a write fail, but only with an error that asks for a retry.
+# One row for each table.  A migration may make a write fail with an error that asks for a retry or names the home.
+# The index of a rebuilt table can object first, because its sequence stays at the start here until the migration ends.
 sub write_elsewhere
 {
 	my ($self) = @_;
@@ -193,7 +195,7 @@ sub write_elsewhere
 		my $mark = 'mark' . ++$self->{marks};
 		my $insert = $self->{writes}{$target} =~ s/MARK/'$mark'/gr;
 		if ($session->do($insert)) { push @{ $self->{acknowledged}{$target} }, $mark }
-		elsif ($session->state =~ /^(40001|40P01)$/) { $self->{refused}++ }
+		elsif ($session->state =~ /^(40001|40P01|23505)$/ || $session->errstr =~ /its home is/) { $self->{refused}++ }
 		else { push @{ $self->{errors} }, "$insert: " . $session->errstr }
 	}
 	return;
@@ -206,12 +208,18 @@ sub migrate
 	my $writer = DBI->connect("dbi:Pg:$conninfo", 'app', '', { PrintError => 0, AutoInactiveDestroy => 1 })
 	  or die $DBI::errstr;
 	local @$self{qw(writer errors refused)} = ($writer, [], 0);
+	my $kinds = 'SELECT relation::text, kind FROM quantadb_shared_tables';
+	my %before = split /[|\n]/, $self->{p}->sql($self->{home}, $kinds);
 	$self->write_elsewhere;
+	$self->sql("SELECT public.quantadb_begin_migration('$self->{schema}', timeout => '10 min')");
 	$self->{migrate}->($round);
-	is_deeply($self->{errors}, [], "the migrations run in $self->{home} while the other region writes");
-	note("$self->{refused} writes were refused");
+	note($self->sql("SELECT public.quantadb_end_migration('$self->{schema}', timeout => '10 min')"));
+	my %after = split /[|\n]/, $self->{p}->sql($self->{home}, $kinds);
+	is_deeply({ %after{ keys %before } }, \%before, 'each table has its kind again');
+	is_deeply($self->{errors}, [], "the migrations run in $self->{home} while the other region tries to write");
+	cmp_ok($self->{refused}, '>', 0, "which is refused $self->{refused} times");
 	$self->{p}->converge(1800);
-	$self->{refused} = 0;
+	@$self{qw(errors refused)} = ([], 0);
 	$self->write_elsewhere;
 	return is($self->{refused} . join('', @{ $self->{errors} }), 0, 'afterward, it can write all of these tables');
 }
@@ -239,10 +247,7 @@ sub compare
 		is_deeply([ sort split /\n/, $p->sql($_, $stored) ], \@marks,
 			"$when: $_ has the " . @marks . " acknowledged rows of $table") for $p->regions;
 	}
-
-	# A migration that adds one column and drops another saves the rows that the other region wrote in between.
-	$p->all_are(q{SELECT object FROM quantadb_compare_schemas() UNION ALL SELECT table_name FROM quantadb_conflicts
-		WHERE (won_row IS NULL AND lost_row::text ~ '"mark\d+"') IS NOT TRUE},
+	$p->all_are('SELECT object FROM quantadb_compare_schemas() UNION ALL SELECT table_name FROM quantadb_conflicts',
 		'', "$when: no difference or conflict is reported");
 	return;
 }

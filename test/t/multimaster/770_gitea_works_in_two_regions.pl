@@ -1,4 +1,4 @@
-# Gitea works after sharing and after a move of the home, and migrates while the other region writes.
+# Gitea works after sharing and after a move of the home, and migrates while the other region tries to write.
 use strict;
 use warnings;
 use MIME::Base64 qw(encode_base64);

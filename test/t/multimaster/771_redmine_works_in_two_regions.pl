@@ -1,4 +1,4 @@
-# Redmine works after sharing and after a move of the home, and migrates while the other region writes.
+# Redmine works after sharing and after a move of the home, and migrates while the other region tries to write.
 use strict;
 use warnings;
 use QuantaWebApp;

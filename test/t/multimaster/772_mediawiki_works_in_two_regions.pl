@@ -1,4 +1,4 @@
-# MediaWiki works after sharing and after a move of the home, and migrates while the other region writes.
+# MediaWiki works after sharing and after a move of the home, and migrates while the other region tries to write.
 use strict;
 use warnings;
 use JSON::PP qw(decode_json);
