@@ -10,7 +10,7 @@
 #						failovers then compare
 #	QUANTADB_BENCH_PRIVATE=1	installs into a temporary copy of PostgreSQL
 #
-# On PostgreSQL 15, the multi-master benchmark uses conda-forge's 18.
+# On PostgreSQL 15, the multi-master benchmarks use conda-forge's 18.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -68,7 +68,7 @@ clean_env=(HOME="$work" TMPDIR="$work" LC_ALL=C)
 bindir=${PG_BINDIR:-$("$(scripts/pg_config.sh)" --bindir)}
 multimaster_bindir=$bindir
 lacks_multimaster() { [[ $("$bindir/postgres" --version) == *") 15."* ]]; }
-if is_chosen upgrade scale || { is_chosen multimaster && lacks_multimaster; }; then
+if is_chosen upgrade scale || { is_chosen multimaster migration && lacks_multimaster; }; then
 	newer=${QUANTADB_NEW_BINDIR:-$(RELEASE_OPTIMIZED=1 test/scripts/other_postgres.sh 18)}
 	clean_env+=(QUANTADB_NEW_BINDIR="$newer")
 	! lacks_multimaster || multimaster_bindir=${newer:-$bindir}
@@ -84,7 +84,7 @@ as_root "${isolated[@]}" true 2>/dev/null || isolated=()
 
 run() {	# benchmark
 	local servers=$bindir user=(runuser -u postgres -- env -C "$work")
-	[ "$1" != multimaster ] || servers=$multimaster_bindir
+	[[ $1 != multimaster && $1 != migration ]] || servers=$multimaster_bindir
 	# What builds networks or cgroups needs root; its servers run as postgres all the same.
 	! grep -qE '^use Quanta(Net|Cgroup)' "test/bench/$1.pl" || user=(env)
 	as_root "${isolated[@]}" "${user[@]}" "${clean_env[@]}" PG_BINDIR="$servers" perl -I"$work/lib" "$work/bench/$1.pl"
