@@ -12,9 +12,9 @@ CREATE TABLE quantadb_mm.ranged_tables (table_id int PRIMARY KEY);
 COMMENT ON TABLE quantadb_mm.ranged_tables IS 'shared tables whose sequences get a range even outside the key';
 SELECT pg_extension_config_dump('quantadb_mm.ranged_tables', '');
 
-CREATE TABLE quantadb_mm.local_sequences (relation regclass PRIMARY KEY);
-COMMENT ON TABLE quantadb_mm.local_sequences IS 'sequences that the user has excluded from a shared schema';
-SELECT pg_extension_config_dump('quantadb_mm.local_sequences', '');
+CREATE TABLE quantadb_mm.excluded (relation regclass PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.excluded IS 'tables and sequences that the user has excluded from a shared schema';
+SELECT pg_extension_config_dump('quantadb_mm.excluded', '');
 
 CREATE TABLE quantadb_mm.ranges (
 	sequence text,

@@ -13,6 +13,12 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.key_of(oid) IS 'columns of the primary key, or NULL';
 
+CREATE FUNCTION quantadb_mm.is_indexed(relation oid, column_name text) RETURNS bool
+LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+	SELECT EXISTS (SELECT FROM pg_index WHERE indrelid = $1 AND $2 = ANY (quantadb_mm.column_names($1, indkey::int2[])))
+$$;
+COMMENT ON FUNCTION quantadb_mm.is_indexed IS 'whether a column is part of an index';
+
 CREATE FUNCTION quantadb_mm.columns_of(relation oid) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT coalesce(jsonb_object_agg(attname, format_type(atttypid, atttypmod)), '{}')

@@ -131,7 +131,7 @@ COMMENT ON FUNCTION quantadb_mm.awaited_peer IS
 	'a peer whose copy must arrive before a table accepts writes; null if there is none';
 
 -- A sequence keeps its step, which the user may have chosen to keep the regions apart.  Deleted keys count as used.
-CREATE FUNCTION quantadb_mm.advance_sequences(t quantadb_mm.tables) RETURNS void
+CREATE FUNCTION quantadb_mm.advance_sequences(t quantadb_mm.tables, only_indexed bool DEFAULT false) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
 	here text := quantadb_mm.region_name();
@@ -154,6 +154,7 @@ BEGIN
 			JOIN pg_sequence q ON q.seqrelid = used.relation
 		WHERE a.attrelid IN (SELECT t.relation UNION SELECT pg_partition_ancestors(t.relation)) AND y.typcategory = 'N'
 			AND quantadb_mm.may_shape(a.attrelid, q.seqrelid)
+			AND (NOT only_indexed OR quantadb_mm.is_indexed(t.relation, a.attname))
 	LOOP
 		drawn := quantadb_mm.read_sequence(s.seqrelid, s.seqincrement);
 		present := quantadb_mm.query_as_owner(t.name,

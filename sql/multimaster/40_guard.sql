@@ -229,7 +229,9 @@ BEGIN
 		WHERE classid = 'pg_class'::regclass AND objid = ANY (affected) AND deptype = 'e'
 			AND extname = 'quantadb_multimaster');
 	FOR t IN
-		SELECT s.id, s.relation, (s.relation = ANY (affected)) IS TRUE AS named
+		SELECT s.id, s.relation, (s.relation = ANY (affected)) IS TRUE OR CASE WHEN tg_tag = 'ALTER TYPE'
+			THEN quantadb_mm.is_migrating(s.relation) AND EXISTS (SELECT FROM pg_event_trigger_ddl_commands()
+				WHERE schema_name = quantadb_mm.replicated_schema(s.relation)) ELSE false END AS named
 		FROM quantadb_mm.tables s LEFT JOIN quantadb_mm.descriptions d ON d.table_id = s.id
 		WHERE NOT on_relation OR s.relation = ANY (affected)
 			OR (tg_tag ~ '^ALTER ' AND quantadb_mm.has_composite(d.facts)) ORDER BY s.id
@@ -271,6 +273,24 @@ BEGIN
 		RAISE dependent_objects_still_exist USING MESSAGE = format('cannot drop shared table %s', o.name),
 			DETAIL = 'Other regions could be writing it.', HINT = quantadb_mm.unshare_hint();
 	END LOOP;
+	FOR o IN
+		SELECT d.object_identity AS name FROM pg_event_trigger_dropped_objects() d
+		WHERE d.object_type IN ('table', 'table column') AND objid IN (SELECT relation FROM quantadb_mm.excluded)
+			AND quantadb_mm.command() -> 'local' = 'false' AND NOT quantadb_mm.command() ? 'entry'
+			AND d.schema_name IN (SELECT name FROM quantadb_mm.active_schemas WHERE ddl)
+	LOOP
+		RAISE feature_not_supported USING MESSAGE = format('cannot drop %s in all regions', o.name),
+			DETAIL = 'The table is excluded from the sharing, so each region has rows of its own.',
+			HINT = 'Run the command in each region, as a superuser after SET quantadb.replicate_ddl = off.';
+	END LOOP;
+	DELETE FROM quantadb_mm.excluded USING pg_event_trigger_dropped_objects()
+	WHERE relation = objid AND object_type IN ('table', 'sequence');
+
+	-- The next table of that name can have another owner.
+	UPDATE quantadb_mm.conflicts SET table_name = table_name || ' (dropped)' WHERE table_name IN (
+		SELECT coalesce(t.name, object_identity)
+		FROM pg_event_trigger_dropped_objects() LEFT JOIN quantadb_mm.tables t ON t.relation = objid
+		WHERE object_type = 'table' AND (t.id IS NOT NULL OR object_identity NOT IN (SELECT name FROM quantadb_mm.tables)));
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table'
 		AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);

@@ -113,8 +113,8 @@ DECLARE
 	c record;
 BEGIN
 	FOR c IN SELECT * FROM quantadb_mm.ranged_columns(t) r, quantadb_mm.bounds(r.sequence) b
-		WHERE r.is_number AND b.number = quantadb_mm.current_number() AND EXISTS (SELECT FROM pg_index
-			WHERE indrelid = t.relation AND r.column_name = ANY (quantadb_mm.column_names(indrelid, indkey::int2[])))
+		WHERE r.is_number AND b.number = quantadb_mm.current_number()
+			AND quantadb_mm.is_indexed(t.relation, r.column_name)
 	LOOP
 		CONTINUE WHEN quantadb_mm.query_table(t.relation, format(
 			CASE c.sign WHEN 1 THEN 'SELECT max(%1$I) FROM ONLY %2$s WHERE %1$I > %3$s AND %1$I <= %4$s'
@@ -133,7 +133,8 @@ COMMENT ON FUNCTION quantadb_mm.pass_copied_values IS 'make the sequences of a t
 
 CREATE FUNCTION quantadb_mm.pass_rows(t quantadb_mm.tables) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-	SELECT CASE t.kind WHEN 'owned' THEN quantadb_mm.advance_sequences(t) ELSE quantadb_mm.pass_copied_values(t) END
+	SELECT CASE t.kind WHEN 'owned' THEN quantadb_mm.advance_sequences(t, only_indexed => true)
+		ELSE quantadb_mm.pass_copied_values(t) END
 $$;
 COMMENT ON FUNCTION quantadb_mm.pass_rows IS 'before a table becomes writable, make its sequences skip its rows';
 
@@ -248,8 +249,6 @@ COMMENT ON FUNCTION quantadb_mm.follow_sequences IS 'after DDL on these relation
 CREATE FUNCTION quantadb_mm.forget_sequences() RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 	DELETE FROM quantadb_mm.sequences USING pg_event_trigger_dropped_objects()
-	WHERE relation = objid AND object_type = 'sequence';
-	DELETE FROM quantadb_mm.local_sequences USING pg_event_trigger_dropped_objects()
 	WHERE relation = objid AND object_type = 'sequence';
 $$;
 COMMENT ON FUNCTION quantadb_mm.forget_sequences IS 'remove the entries of the sequences that a command has dropped';

@@ -17,7 +17,7 @@ BEGIN
 	IF NOT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 			JOIN quantadb_mm.active_schemas s ON s.name = nspname WHERE c.oid = $1 AND relkind = 'S')
 		OR EXISTS (SELECT FROM quantadb_mm.shared_users($1))
-		OR $1 IN (SELECT relation FROM quantadb_mm.local_sequences) THEN
+		OR $1 IN (SELECT relation FROM quantadb_mm.excluded) THEN
 		RETURN false;
 	END IF;
 	RETURN NOT EXISTS (SELECT FROM pg_depend d WHERE classid = 'pg_class'::regclass AND objid = $1 AND CASE
@@ -56,7 +56,7 @@ COMMENT ON FUNCTION quantadb_mm.unranged_sequences IS 'the sequences of a schema
 CREATE FUNCTION quantadb_mm.refuse_sequence(sequence regclass, subject text, problem text, hint text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-	IF sequence NOT IN (SELECT relation FROM quantadb_mm.local_sequences) THEN
+	IF sequence NOT IN (SELECT relation FROM quantadb_mm.excluded) THEN
 		RAISE feature_not_supported USING
 			MESSAGE = format('cannot share sequence %s, because two regions could get the same value', sequence),
 			DETAIL = format('%s %s.', subject, problem),
@@ -95,7 +95,15 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.arrange_schema_sequences IS 'give the remaining sequences of a shared schema ranges';
 
--- Release 0.5.0 left some sequences without a range, and moved their positions with the home.
+-- Release 0.5.0 left some sequences without a range.  The end of a migration would take them for new ones.
+CREATE FUNCTION quantadb_mm.lacking_ranges(schema text) RETURNS text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
+	SELECT string_agg(q::regclass::text, ', ') FROM quantadb_mm.schemas s, quantadb_mm.unranged_sequences(s.name) q
+	WHERE s.name = $1 AND migration IS NULL
+$$;
+COMMENT ON FUNCTION quantadb_mm.lacking_ranges IS 'outside a migration, the sequences of a schema that still need a range';
+
+-- That release also moved their positions with the home.
 CREATE FUNCTION quantadb_mm.check_ranges(names text[], force bool) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
@@ -103,7 +111,7 @@ DECLARE
 		SELECT sequence FROM quantadb_mm.tables t, quantadb_mm.sequences_of(t.relation) WHERE t.name = ANY (names)
 		UNION SELECT quantadb_mm.loose_sequences(name) FROM quantadb_mm.active_schemas WHERE key = ANY (names)
 		EXCEPT SELECT relation FROM quantadb_mm.sequences
-		EXCEPT SELECT relation FROM quantadb_mm.local_sequences) s (q));
+		EXCEPT SELECT relation FROM quantadb_mm.excluded) s (q));
 BEGIN
 	IF lacking IS NOT NULL AND force THEN
 		RAISE WARNING 'these sequences have no range, and can repeat the values of the old home: %', lacking
@@ -122,7 +130,8 @@ COMMENT ON FUNCTION quantadb_mm.check_ranges IS 'refuse to move homes whose sequ
 -- Passing that would use up a range of most regions, so only a position beyond all keys is meant as a lower limit.
 CREATE FUNCTION quantadb_mm.describe_new_sequences(schema text) RETURNS jsonb
 LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
-	SELECT jsonb_build_object('local', ARRAY(SELECT relation::text FROM quantadb_mm.local_sequences), 'limits', (
+	SELECT jsonb_build_object('local', ARRAY(
+		SELECT relation::text FROM quantadb_mm.excluded JOIN pg_sequence ON seqrelid = relation), 'limits', (
 		SELECT jsonb_object_agg(q::regclass::text, drawn)
 		FROM quantadb_mm.unranged_sequences(schema) q, quantadb_mm.drawn(q) drawn
 		WHERE NOT quantadb_mm.is_within_keys(q, drawn)))
@@ -134,7 +143,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
 	s pg_sequence;
 BEGIN
-	INSERT INTO quantadb_mm.local_sequences
+	INSERT INTO quantadb_mm.excluded
 	SELECT q FROM jsonb_array_elements_text(described -> 'local') name, to_regclass(name) q WHERE q IS NOT NULL
 	ON CONFLICT DO NOTHING;
 	INSERT INTO quantadb_mm.ranged_tables SELECT id FROM quantadb_mm.tables_of(schema) WHERE kind <> 'owned'
@@ -142,7 +151,11 @@ BEGIN
 	FOR s IN SELECT p.* FROM quantadb_mm.unranged_sequences(schema) q JOIN pg_sequence p ON seqrelid = q LOOP
 		PERFORM quantadb_mm.restart_sequence(s.seqrelid, s.seqmin, s.seqmax, s.seqstart)
 		WHERE quantadb_mm.is_within_keys(s.seqrelid, quantadb_mm.drawn(s.seqrelid));
-		PERFORM quantadb_mm.place_sequence(s.seqrelid, (described -> 'limits' ->> s.seqrelid::regclass::text)::numeric);
+
+		-- It can replace one of this name, whose values no column reveals.
+		PERFORM quantadb_mm.place_sequence(s.seqrelid, greatest((described -> 'limits' ->> name)::numeric, (
+			SELECT max(high) FROM quantadb_mm.ranges WHERE sequence = name AND number = quantadb_mm.current_number())))
+		FROM CAST(s.seqrelid::regclass AS text) name;
 	END LOOP;
 	PERFORM quantadb_mm.announce_range(q) FROM quantadb_mm.loose_sequences(schema) q;
 END

@@ -291,6 +291,7 @@ DECLARE
 	former quantadb_mm.former;
 BEGIN
 	t.name := shared_name;
+	DELETE FROM quantadb_mm.excluded e WHERE e.relation = $1;
 	PERFORM quantadb_mm.refuse_duplicate(s) FROM quantadb_mm.tables s WHERE s.relation = t.relation OR s.name = t.name;
 	PERFORM quantadb_mm.check_table(t, 'share', false);
 	PERFORM quantadb_mm.check_peers_agree(t, peers);

@@ -100,7 +100,8 @@ LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET quote_all_identifiers
 DECLARE
 	name text := (SELECT nspname FROM pg_namespace WHERE oid = schema);
 	relations oid[] := ARRAY(SELECT r FROM quantadb_mm.tables_in(schema) r
-		WHERE r NOT IN (SELECT quantadb_mm.leaves(e) FROM unnest(exclude) e));
+		WHERE r NOT IN (SELECT quantadb_mm.leaves(e) FROM unnest(exclude) e
+			UNION SELECT relation FROM quantadb_mm.excluded));
 	peers jsonb;
 	planned record;
 	wanted jsonb := '{}';
@@ -147,7 +148,8 @@ BEGIN
 	ELSE
 		-- Replicated DDL asks no peer, so the sequences of new tables need the number beforehand.
 		PERFORM quantadb_mm.agree_on_number(NULL, NULL) WHERE peers <> '{}' AND quantadb_mm.current_number() IS NULL;
-		INSERT INTO quantadb_mm.local_sequences SELECT seqrelid FROM pg_sequence WHERE seqrelid = ANY (exclude::oid[])
+		INSERT INTO quantadb_mm.excluded
+		SELECT quantadb_mm.leaves(e) FROM unnest(exclude) e EXCEPT SELECT relation FROM quantadb_mm.tables
 		ON CONFLICT DO NOTHING;
 		PERFORM quantadb_mm.share_tables(wanted, peers);
 		PERFORM quantadb_mm.enter_schema(name, home, coalesce(ddl, known.ddl, false), only_home, peers);
@@ -190,7 +192,8 @@ BEGIN
 		PERFORM @extschema@.quantadb_unshare(r::regclass, forget) FROM quantadb_mm.tables WHERE relation = r;
 	END LOOP;
 	PERFORM quantadb_mm.release_sequences(sequences);
-	DELETE FROM quantadb_mm.local_sequences WHERE relation = ANY (sequences);
+	DELETE FROM quantadb_mm.excluded
+	WHERE relation = ANY (sequences) OR relation IN (SELECT quantadb_mm.tables_in(schema));
 END
 $$;
 COMMENT ON FUNCTION @extschema@.quantadb_unshare_schema IS 'stop sharing a schema and its tables in this region';
@@ -244,7 +247,7 @@ BEGIN
 				quantadb_mm.append(s.name, jsonb_build_object('table', t.name, 'options', options)))
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.shared_options() - s.relations::text[], s.only_home, s.home)
 				JOIN quantadb_mm.tables t ON t.relation = plan.relation
-			WHERE options ->> 'kind' <> 'home' ORDER BY t.id;
+			WHERE options ->> 'kind' <> 'home' OR options ->> 'home' <> s.home ORDER BY t.id;
 			PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.check_table_sequences(t, false)
 			FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
 		ELSE

@@ -110,9 +110,20 @@ CREATE FUNCTION quantadb_mm.stop_other_writers(schema text, names text[], deadli
 	OUT drained jsonb)
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+	unranged record;
 	detail text;
 BEGIN
 	drained := quantadb_mm.peers_strays(schema, names);
+	FOR unranged IN SELECT region, list
+		FROM (SELECT jsonb_object_keys(drained) UNION SELECT quantadb_mm.region_name()) r (region),
+			quantadb_mm.ask_region(region, format('quantadb_mm.lacking_ranges(%L)', schema), deadline) list
+		WHERE list <> ''
+	LOOP
+		RAISE feature_not_supported USING
+			MESSAGE = format('cannot begin a migration while these sequences have no range in region "%s": %s',
+				unranged.region, unranged.list),
+			HINT = 'Repeat quantadb_share_schema() in every region.';
+	END LOOP;
 	IF drained <> '{}' OR EXISTS (SELECT FROM quantadb_mm.slots) THEN
 		PERFORM quantadb_mm.drain_tables(names, 1, deadline);
 		PERFORM pg_current_xact_id();
@@ -181,19 +192,25 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.options_to_keep IS 'the field "options" for the next first entry of a migration';
 
--- Home tables that foreign keys connect must have one home.
+-- Home tables that foreign keys connect must have one home, and can reference no other kind.
 CREATE FUNCTION quantadb_mm.check_families(schema text, names text[]) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$
 DECLARE
-	outside text := (SELECT min(name) FROM quantadb_mm.homes h
-		WHERE name IN (SELECT unnest(quantadb_mm.home_family(names)) EXCEPT SELECT unnest(names))
-			AND NOT quantadb_mm.may_write(h));
+	outside text := (SELECT min(name) FROM (
+		SELECT unnest(quantadb_mm.home_family(names))
+		UNION
+		SELECT p.name FROM quantadb_mm.links JOIN quantadb_mm.tables c ON c.relation = child
+			JOIN quantadb_mm.tables p ON p.relation = parent
+		WHERE c.name = ANY (names)
+		EXCEPT SELECT unnest(names)) o (name)
+		WHERE NOT quantadb_mm.may_write(quantadb_mm.home_of(name)));
 BEGIN
 	IF outside IS NOT NULL THEN
 		RAISE object_not_in_prerequisite_state USING
 			MESSAGE = format('cannot begin a migration of schema "%s": this region is not the home of table %s', schema,
 				quantadb_mm.current_name(outside)),
-			DETAIL = 'Foreign keys connect that table with the schema.', HINT = 'Call quantadb_move_home() first.';
+			DETAIL = 'Foreign keys connect that table with the schema.',
+			HINT = 'Call quantadb_move_home() first. If it is an owned table, move it into this schema.';
 	END IF;
 END
 $$;
@@ -257,7 +274,8 @@ BEGIN
 		WHERE entry -> 'tables' ? t.name AND kind <> 'home';
 		PERFORM quantadb_mm.place_new_sequences(schema, entry -> 'sequences');
 		PERFORM quantadb_mm.pass_rows(t) FROM quantadb_mm.tables_of(schema) t
-		WHERE entry -> 'tables' ? t.name AND (entry ->> 'number')::bigint > (open ->> 'number')::bigint + 1;
+		WHERE entry -> 'tables' ? t.name
+			AND (kind = 'owned' OR (entry ->> 'number')::bigint > (open ->> 'number')::bigint + 1);
 	END CASE;
 END
 $$;

@@ -22,6 +22,7 @@ DECLARE
 		'quantadb_mm.fill_marks',
 		'quantadb_mm.hand_over',
 		'quantadb_mm.has_fences',
+		'quantadb_mm.lacking_ranges',
 		'quantadb_mm.log_entry',
 		'quantadb_mm.mark',
 		'quantadb_mm.objects_in',

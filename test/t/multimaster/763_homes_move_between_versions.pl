@@ -1,5 +1,5 @@
 # Homes move between a region that has updated the extension and one that has not, and the workers of both keep running.
-# Migrations wait for both updates, and a sequence that release 0.5.0 has left without a range then gets one.
+# Migrations wait for both updates, and for the range of a sequence that release 0.5.0 has left without one.
 use strict;
 use warnings;
 use QuantaOldScripts;
@@ -35,10 +35,16 @@ $p->converge;
 $p->all_are('SELECT sum(v), count(DISTINCT id) FROM t', '6|3', 'the home moves both ways');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal after the update');
 
+for my $region ($p->regions)
+{
+	$p->refused('eu', "SELECT quantadb_begin_migration('public')", qr/no range in region "$region": public.numbers/,
+		"a migration waits for the ranges of $region");
+	$p->sql($region, "SELECT quantadb_share_schema('public')");
+}
 $p->migrate('eu', 'public', 'ALTER TABLE t ADD w bigint UNIQUE');
 $p->converge;
 my @numbers = $p->sql_all("SELECT nextval('numbers')");
-ok($numbers[0] != $numbers[1] && !(grep { $_ <= 500000 } @numbers), "a migration gives it new ranges: @numbers");
+ok($numbers[0] != $numbers[1] && !(grep { $_ <= 500000 } @numbers), "sharing the schema again gives it ranges: @numbers");
 $p->sql('us', $move_schema);
 is($p->sql('us', "INSERT INTO t (w) VALUES (nextval('numbers')) RETURNING w"), $numbers[1] + 1, 'and the schema moves');
 done_testing();

@@ -6,9 +6,9 @@ CREATE TABLE quantadb_mm.emptied (relation regclass PRIMARY KEY);
 COMMENT ON TABLE quantadb_mm.emptied IS 'shared tables that refuse queries until their rows have been copied again';
 SELECT pg_extension_config_dump('quantadb_mm.emptied', '');
 
-CREATE TABLE quantadb_mm.local_sequences (relation regclass PRIMARY KEY);
-COMMENT ON TABLE quantadb_mm.local_sequences IS 'sequences that the user has excluded from a shared schema';
-SELECT pg_extension_config_dump('quantadb_mm.local_sequences', '');
+CREATE TABLE quantadb_mm.excluded (relation regclass PRIMARY KEY);
+COMMENT ON TABLE quantadb_mm.excluded IS 'tables and sequences that the user has excluded from a shared schema';
+SELECT pg_extension_config_dump('quantadb_mm.excluded', '');
 
 CREATE TABLE quantadb_mm.ranges (
 	sequence text,
@@ -19,6 +19,7 @@ CREATE TABLE quantadb_mm.ranges (
 COMMENT ON TABLE quantadb_mm.ranges IS 'the last range that each region has announced for a sequence';
 
 DROP FUNCTION
+	quantadb_mm.advance_sequences,
 	quantadb_mm.added_beside, quantadb_mm.begin_home, quantadb_mm.check_restrictions, quantadb_mm.check_validation,
 	quantadb_mm.convert, quantadb_mm.end_stops, quantadb_mm.force_sequences, quantadb_mm.has_applied,
 	quantadb_mm.has_arrivals, quantadb_mm.has_copied_columns, quantadb_mm.has_later_writes, quantadb_mm.home_hint,
