@@ -11,6 +11,7 @@
  */
 #include "postgres.h"
 
+#include <arpa/inet.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -248,6 +249,31 @@ is_loopback_host(const char *host)
 	return loopback;
 }
 
+static bool
+listens_only_on_loopback(void)
+{
+	char	   *save = NULL;
+
+	for (const char *host = strtok_r(pstrdup(qdb_listen_addresses), ", \t\r\n", &save); host != NULL;
+		 host = strtok_r(NULL, ", \t\r\n", &save))
+	{
+		if (strcmp(host, "*") == 0 || !is_loopback_host(host))
+			return false;
+	}
+	return true;
+}
+
+/* Debian resolves a machine's own name to 127.0.1.1, which says nothing about what the other machines get. */
+static bool
+advertises_loopback(void)
+{
+	struct in6_addr address;
+
+	return is_loopback_host(qdb_advertise_host) &&
+		(pg_strcasecmp(qdb_advertise_host, "localhost") == 0 || inet_pton(AF_INET, qdb_advertise_host, &address) == 1 ||
+		 inet_pton(AF_INET6, qdb_advertise_host, &address) == 1 || listens_only_on_loopback());
+}
+
 void
 qdb_require_common_address(const char *peer)
 {
@@ -256,11 +282,11 @@ qdb_require_common_address(const char *peer)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("quantadb.development_plaintext is on, and \"%s\" is not a loopback address", peer),
 				 errhint("Turn off quantadb.development_plaintext. Otherwise the token would be sent unencrypted.")));
-	if (!is_loopback_host(qdb_advertise_host) || is_loopback_host(peer))
+	if (!advertises_loopback() || is_loopback_host(peer))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("this server is not reachable at its advertised address"),
 			 errdetail("quantadb.advertise_host is \"%s\", a loopback address that other machines cannot reach.", qdb_advertise_host),
-			 errhint("Set quantadb.listen_addresses to an address of this server that \"%s\" can reach, and restart the server.", peer)));
+			 errhint("Set quantadb.listen_addresses to an address of this server that \"%s\" can reach, and restart the server. A host name can be a loopback address because of a line in /etc/hosts.", peer)));
 }
