@@ -97,6 +97,8 @@ static const struct config_enum_entry compression_options[] = {
 	{"off", 0, false},
 	{"lz4", 1, false},
 	{"zstd", 2, false},
+	{"false", 0, true},
+	{"no", 0, true},
 	{NULL, 0, false}
 };
 
@@ -246,7 +248,8 @@ check_max_replica_lag(char **newval, void **extra, GucSource source)
 	ReplicaLag	lag = {-1, -1};
 	double		value;
 
-	if (pg_strcasecmp(text, "off") != 0 && *text != '\0')
+	if (pg_strcasecmp(text, "off") != 0 && pg_strcasecmp(text, "false") != 0 && pg_strcasecmp(text, "no") != 0 &&
+		*text != '\0')
 	{
 		if (strpbrk(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") == NULL)
 		{

@@ -21,7 +21,7 @@ like(($c->sql_try(2, "$session TABLE t"))[2], qr/55000: cannot perform a session
 my $eventual = 'SET quantadb.read_consistency = eventual;';
 like(($c->sql_try(2, "$eventual SET quantadb.max_read_lag = '$_'; TABLE t"))[2], qr/55000: cannot limit the lag of a read/,
 	"and one that may be $_ behind") for '1h', '1GB';
-is($c->sql(2, "$eventual TABLE t"), 1, 'an eventual read gets the old row');
+is($c->sql(2, "$eventual SET quantadb.max_read_lag = 'False'; TABLE t"), 1, 'an eventual read gets the old row');
 
 my (undef, undef, $error) = $c->ask_join(2, 1, keep => 1);
 unlike($error, qr/55000/, 'the standby can join');
