@@ -52,6 +52,24 @@ qdb_cli_fail_usage(void)
 	exit(QDB_EXIT_UNKNOWN);
 }
 
+/* Returns 0 for an unknown unit. */
+static double
+seconds_in(const char *unit)
+{
+	static const struct
+	{
+		const char *name;
+		double		seconds;
+	}			units[] = {{"", 1}, {"ms", 0.001}, {"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86400}};
+
+	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	{
+		if (strcmp(unit, units[i].name) == 0)
+			return units[i].seconds;
+	}
+	return 0;
+}
+
 int64_t
 qdb_cli_duration(const char *name, int64_t default_ms)
 {
@@ -62,10 +80,11 @@ qdb_cli_duration(const char *name, int64_t default_ms)
 	if (text == NULL)
 		return default_ms;
 	seconds = strtod(text, &end);
-	if (*end != '\0' || !(seconds >= 0.1 && seconds <= MAX_SECONDS))
+	seconds *= seconds_in(end + strspn(end, " "));
+	if (!(seconds >= 0.1 && seconds <= MAX_SECONDS))
 	{
 		qdb_cli_error("invalid value for --%s: \"%s\"", name, text);
-		qdb_cli_hint("Specify a number of seconds between 0.1 and %d.", MAX_SECONDS);
+		qdb_cli_hint("Specify a number of seconds between 0.1 and %d, or a time with one of the units ms, s, min, h and d.", MAX_SECONDS);
 		exit(QDB_EXIT_UNKNOWN);
 	}
 	return (int64_t) (seconds * 1000);

@@ -21,7 +21,10 @@
 static const char *const target_query =
 "SELECT coalesce((SELECT name FROM quantadb_nodes WHERE name = btrim($1::text)),"
 "  (SELECT min(name) FROM quantadb_nodes WHERE lower(name) = lower(btrim($1::text)) HAVING count(*) = 1), $1::text),"
-" (SELECT min(name) FROM quantadb_nodes WHERE state = 'primary'), epoch FROM quantadb_status()";
+" (SELECT min(name) FROM quantadb_nodes WHERE state = 'primary'), epoch,"
+" (SELECT string_agg(name, ', ' ORDER BY name) FROM quantadb_nodes"
+"  HAVING NOT bool_or(lower(name) = lower(btrim($1::text))))"
+" FROM quantadb_status()";
 
 static const char *const outcome_query =
 "SELECT name, epoch FROM quantadb_status() s, quantadb_nodes n"
@@ -100,7 +103,13 @@ run_switchover(int count, char **arguments)
 	if (before == NULL)
 		return qdb_cli_report_failure();
 	target = PQgetvalue(before, 0, 0);
-	if (!PQgetisnull(before, 0, 1) && strcmp(target, PQgetvalue(before, 0, 1)) == 0)
+	if (!PQgetisnull(before, 0, 3))
+	{
+		qdb_cli_error("node \"%s\" does not exist", target);
+		qdb_cli_hint("The members are %s.", PQgetvalue(before, 0, 3));
+		status = QDB_EXIT_FAILED;
+	}
+	else if (!PQgetisnull(before, 0, 1) && strcmp(target, PQgetvalue(before, 0, 1)) == 0)
 		qdb_cli_say("Node %s is already the primary.", target);
 	else
 		status = switch_to(target, PQgetvalue(before, 0, 2), timeout_ms);

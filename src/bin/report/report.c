@@ -127,16 +127,48 @@ write_entries(FILE *archive)
 }
 
 static bool
-write_archive(const char *path)
+refuse_path(const char *path)
 {
-	int			fd = open(path, O_WRONLY | O_CREAT | O_EXCL, S_IRUSR | S_IWUSR);
+	qdb_cli_error("could not write file \"%s\": %s", path, strerror(errno));
+	qdb_cli_hint("Specify a new file in a directory that you can write to, or \"-\" for standard output.");
+	return false;
+}
+
+static int
+create_file(const char *path)
+{
+	return open(path, O_WRONLY | O_CREAT | O_EXCL, S_IRUSR | S_IWUSR);
+}
+
+/* The file is removed again, so that an interrupted command leaves none. */
+static bool
+can_create(const char *path)
+{
+	int			fd = create_file(path);
+
+	return (fd >= 0 && close(fd) == 0 && unlink(path) == 0) || refuse_path(path);
+}
+
+/* Returns the descriptor for the archive.  The messages go to standard error from here on. */
+static int
+take_standard_output(void)
+{
+	int			fd = dup(STDOUT_FILENO);
+
+	return fd >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0 ? fd : -1;
+}
+
+/* Writes to "output", or to a new file if that is -1. */
+static bool
+write_archive(const char *path, int output)
+{
+	int			fd = output >= 0 ? output : create_file(path);
 	FILE	   *archive = fd >= 0 ? fdopen(fd, "w") : NULL;
 
 	if (archive != NULL && write_entries(archive) && fclose(archive) == 0)
 		return true;
-	qdb_cli_error("could not write file \"%s\": %s", path, strerror(errno));
-	qdb_cli_hint("Specify a new file in a directory that you can write to.");
-	if (fd >= 0)
+	(void) refuse_path(path);
+	if (fd >= 0 && output < 0)
 		(void) unlink(path);
 	return false;
 }
@@ -159,8 +191,11 @@ run_report(int count, char **arguments)
 	int64_t		timeout_ms = qdb_cli_duration("timeout", 10000);
 	QdbReportText local = new_text();
 	char		now[QDB_TIME_TEXT_SIZE];
+	int			output = -1;
 	QdbExit		status;
 
+	if (strcmp(path, "-") == 0 ? (output = take_standard_output()) < 0 && !refuse_path(path) : !can_create(path))
+		return QDB_EXIT_FAILED;
 	summary = new_text();
 	qdb_report_line(&summary, "Written by quantadb %s at %s.", QDB_VERSION,
 					qdb_write_utc(time(NULL) * INT64_C(1000000), now));
@@ -180,9 +215,10 @@ run_report(int count, char **arguments)
 		add_summary("data directory", "included");
 	}
 	add_file("summary", summary.data);
-	if (!write_archive(path))
+	if (!write_archive(path, output))
 		return QDB_EXIT_FAILED;
-	qdb_cli_say("Wrote %s. It has the names of hosts, nodes and files; read it before you send it.", path);
+	qdb_cli_say("Wrote %s. It has the names of hosts, nodes and files; read it before you send it.",
+				output >= 0 ? "the archive" : path);
 	if (!is_complete)
 		qdb_cli_say("For a member that is not included, run \"quantadb report --pgdata=DIRECTORY\" on its machine.");
 	return is_complete ? QDB_EXIT_OK : QDB_EXIT_DEGRADED;

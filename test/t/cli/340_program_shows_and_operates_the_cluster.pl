@@ -129,10 +129,10 @@ subtest 'pause and switchover' => sub {
 	status_becomes(1, 1, qr/^automatic failover is paused/m, 'shows in the status');
 	runs(1, [qw(switchover n2)], 2, qr/error: could not promote.*paused/s, 'a refusal is passed on');
 	runs(1, ['resume'], 0, qr/is enabled/, 'resume');
-	runs(1, [ 'switchover', q{n2'); --} ], 2, qr/n2'\); --/, 'an unknown node is refused');
+	runs(1, [ 'switchover', q{n2'); --} ], 2, qr/n2'\); --.*members are n1, n2, n3/s, 'an unknown node is refused');
 	runs(1, [qw(switchover N2)], 0, qr/n2 is now the primary, in epoch 2/, 'a switchover through the primary');
 	is($c->state_now(2), 'primary', 'has taken effect');
-	runs(2, [qw(switchover n2)], 0, qr/already the primary/, 'and can be repeated');
+	runs(2, [qw(switchover n2 --timeout=2min)], 0, qr/already the primary/, 'and can be repeated');
 	$c->wait_complete;
 };
 
