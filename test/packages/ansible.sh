@@ -47,24 +47,6 @@ fill() {
 
 has_rows() { for n in "$@"; do await "$stored" rows "$n"; done; }
 
-prepare_controller() {
-	base=$base.controller boot 9
-	copy_example
-	control tee quantadb.gpg <"$base/srv/repo/quantadb.gpg" >/dev/null
-	block 'openssl req' | control sh -e
-}
-
-discard_machine() {	# node
-	kill -KILL "$(cat "$directory/n$1/pid")"
-	await gone sh -c "[ -e '$directory/n$1/pid' ] || echo gone"
-	ip link delete "n$1"
-	ip netns delete "n$1"
-	rm -rf "$directory/n$1"
-}
-
-# A new machine has another Ethernet address, and Ansible waits only 10 s for a connection.
-await_ssh() { await SSH- on 9 timeout 5 bash -c "head -c 4 </dev/tcp/10.0.0.$1/22"; }
-
 # Without a terminal, these programs read the vault's password from standard input.
 with_vault() {	# commands
 	control setsid -w bash -ec 'ansible-vault() { yes hush | command ansible-vault "$@"; }
@@ -96,7 +78,7 @@ replace_machines() {
 	for n in "${nodes[@]}" 9; do discard_machine "$n"; done
 	find "$directory/store" -mindepth 1 -delete
 	for n in "${nodes[@]}"; do boot "$n"; done
-	prepare_controller
+	boot_controller
 	set_variables <<-END
 		{"vault_secret": "hush-hush-hush-hush-hush'",
 		 "quantadb_address_parameters": {"HEARTBEAT": 2, "FAILED_CHECKS": 10},
@@ -108,7 +90,7 @@ replace_machines() {
 }
 
 refuse_to_begin() {
-	refuses 'quantadb_secret must be.*Each user needs a password' \
+	refuses 'quantadb_secret must be.*a password without a line break' \
 		-e '{"quantadb_secret": "hush", "quantadb_users": [{"name": "a", "password": "hush\n"}]}'
 	refuses 'quantadb_settings must not' -e '{"quantadb_settings": {"data_directory": "/srv/data"}}'
 	refuses 'leaves out db2, db3' --limit db1
@@ -219,7 +201,7 @@ begin_again() {
 	control sh -c 'echo $$ >playbook.pid; exec setsid ansible-playbook site.yml -e @vars.json "$0"' \
 		--extra-vars=quantadb_create_cluster=true \
 		>"$output" 2>&1 </dev/null &
-	await 1 grep -c 'Write the settings' "$output"
+	await 1 grep -c 'Write the settings, and' "$output"
 	control sh -c 'kill -KILL -$(cat playbook.pid)'
 	wait $! || true
 	creates_cluster
@@ -285,7 +267,7 @@ version=$(sed -nE "s/^default_version = '(.*)'/\1/p" quantadb.control)
 begin_machines
 install -d -m 1777 "$directory/store"
 for n in "${nodes[@]}"; do boot "$n"; done
-prepare_controller
+boot_controller
 (follow_manual)
 replace_machines
 refuse_to_begin

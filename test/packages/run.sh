@@ -4,15 +4,16 @@
 #	Installs QuantaDB on a bare Debian in each way that the manual offers, and runs a cluster of three
 #	such machines under systemd.  Needs root, version 2 of cgroups and a mirror (DEBIAN_MIRROR).
 #
-# WAYS selects among apt, upgrade, clone, dist, backups and ansible.  clone and dist install the last
-# commit, backups follows the manual's pages about them, and ansible runs the role.  Only the preparation
-# of a machine has the network, so it downloads the packages that apt installs later.
+# WAYS selects among apt, upgrade, clone, dist, backups, ansible and adoption.  clone and dist install
+# the last commit, backups follows the manual's pages about them, and the last two run the Ansible role.
+# Only the preparation of a machine has the network, so it downloads the packages that apt installs later.
+# With REUSE=1, the packages and machines of an earlier run are not built again.
 #
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 [ "$(id -u)" = 0 ] || { echo "packages: must be run as root" >&2; exit 1; }
 [ $# -gt 0 ] || set -- bookworm trixie
-ways=${WAYS:-apt upgrade clone dist backups ansible}
+ways=${WAYS:-apt upgrade clone dist backups ansible adoption}
 state=$PWD/build/packages
 roots=$(realpath -m "${DEBIAN_ROOTS:-build/debian}")
 mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
@@ -43,7 +44,8 @@ create_key() {
 
 build_repository() {	# suite
 	local old=$roots/$1/src/build/0.5.0
-	make -s repo KEY="$state/key" REPO="$state/repo" SUITES="$1"
+	[[ -n ${REUSE:-} && -d $state/repo/pool/$1 ]] || make -s repo KEY="$state/key" REPO="$state/repo" SUITES="$1"
+	[[ $ways =~ upgrade|ansible ]] || return 0
 	if ! compgen -G "$old/build/deb/*.deb" >/dev/null; then
 		mkdir -p "$old/build"
 		git archive d12b2811 | tar -x -C "$old"
@@ -91,7 +93,8 @@ add_ansible() {	# root, suite
 	cp -a "$1" "$controller"
 	prepare "$controller" <<-'END'
 		apt-get -q --error-on=any update
-		apt-get -qy install ansible-core openssh-client openssl
+		apt-get -qy install ansible-core openssh-client openssl etcd-server postgresql-client
+		systemctl disable etcd
 		runuser -u deployer -- ssh-keygen -q -t ed25519 -N '' -f /home/deployer/.ssh/id_ed25519
 	END
 	install -D -m 644 "$controller/home/deployer/.ssh/id_ed25519.pub" "$1/home/deployer/.ssh/authorized_keys"
@@ -100,7 +103,8 @@ add_ansible() {	# root, suite
 		apt-get -qy install openssh-server sudo
 		echo 'deployer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/test
 		echo 'UsePAM no' >/etc/ssh/sshd_config.d/test.conf
-		apt-get -qy --download-only install python3-apt keepalived iproute2 perl
+		apt-get -qy --download-only install python3-apt keepalived iproute2 perl locales patroni python3-etcd \
+			"postgresql-$(cat /srv/major)-cron"
 		mkdir /srv/debian
 		mv /var/cache/apt/archives/*.deb /srv/debian
 		rm /etc/apt/sources.list.d/quantadb.list /etc/apt/keyrings/quantadb.gpg
@@ -127,10 +131,16 @@ try_way() {	# suite, way
 	local root=$machines/$1-$2
 	rm -rf "$machines"
 	mkdir "$machines"
-	cp -a "$state/$1" "$root"
+	if [[ $2 =~ ansible|adoption ]]; then
+		root=$state/$1-ansible
+		[[ -n ${REUSE:-} && -e $root/srv/debian/Packages ]] ||
+			{ rm -rf "$root"{,.controller}; cp -a "$state/$1" "$root"; add_ansible "$root" "$1"; }
+	else
+		cp -a "$state/$1" "$root"
+	fi
 	case $2 in
 	apt | upgrade | backups) add_repository "$root" "$1" ;;
-	ansible) add_ansible "$root" "$1" ;;
+	ansible | adoption) cp -r "$state/repo" "$root/srv" ;;
 	clone)
 		git clone -q --bare --no-hardlinks . "$root/srv/origin.git"
 		install_source "$root" 'git clone -q file:///srv/origin.git quantadb && cd quantadb'
@@ -143,7 +153,7 @@ try_way() {	# suite, way
 		;;
 	*) echo "packages: unrecognized way \"$2\"" >&2; exit 2 ;;
 	esac
-	if [[ $2 =~ backups|ansible ]]; then
+	if [[ $2 =~ backups|ansible|adoption ]]; then
 		unshare --net --mount bash "test/packages/$2.sh" "$root" "$machines"
 	else
 		unshare --net --mount bash test/packages/cluster.sh "$root" "$machines" "$kind"
@@ -155,7 +165,7 @@ scripts/deps.sh debootstrap gpg gpg-agent apt-utils iproute2 procps jq >&2
 mkdir -p "$state"
 [ -s "$state/key" ] || create_key >&2
 for suite in "$@"; do
-	[[ ! $ways =~ apt|upgrade|backups|ansible ]] || build_repository "$suite" >&2
+	[[ ! $ways =~ apt|upgrade|backups|ansible|adoption ]] || build_repository "$suite" >&2
 	[ -d "$state/$suite" ] || create_bare "$suite" >&2
 	for way in $ways; do try_way "$suite" "$way"; done
 done

@@ -1,5 +1,5 @@
 ---
-# docs/deploy/ansible.md describes these variables, and quantadb_host and quantadb_voter of each machine.
+# docs/deploy/ansible.md describes these variables, and quantadb_host and quantadb_role of each machine.
 quantadb_group: quantadb
 quantadb_cluster_name: ""
 quantadb_version: ""
@@ -7,8 +7,12 @@ quantadb_secret: ""
 quantadb_repository: ""
 quantadb_repository_key: ""
 quantadb_postgresql: ""
+quantadb_postgresql_minor: ""
+quantadb_port: 5432
+quantadb_packages: []
 quantadb_initdb_options: [--locale=C.UTF-8]
 quantadb_settings: {}
+quantadb_cluster_settings: {}
 quantadb_libraries: []
 quantadb_tls_file: ""
 quantadb_client_networks: []
@@ -19,6 +23,11 @@ quantadb_backup: {}
 quantadb_address: ""
 quantadb_address_parameters: {}
 quantadb_update_extension: true
+quantadb_drain: true
+quantadb_keep_inherited: true
+quantadb_restore_from: ""
+quantadb_copy_host: ""
+quantadb_leave_to: postgresql
 quantadb_discard_data: ""
 quantadb_replace_cluster: ""
 quantadb_timeout: 600

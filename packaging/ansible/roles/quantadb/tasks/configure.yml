@@ -1,77 +1,56 @@
 ---
-- name: Create the directory for secrets
-  ansible.builtin.file:
-    path: /etc/quantadb
-    state: directory
-    mode: "0755"
+# No server gets a file before every machine has tried its own.
+- name: Try the files
+  quantadb_step:
+    run: [trial, stage]
+    input:
+      secret: "{{ quantadb_secret | trim | string }}"
+      # The container image derives the token in the same way.
+      token: "{{ ('quantadb monitor ' ~ quantadb_secret | string | trim) | hash('sha256') }}"
+      certificate: "{{ lookup('ansible.builtin.file', quantadb_tls_file) if quantadb_tls_file else '' }}"
+      backup: "{{ lookup('ansible.builtin.template', 'backup.env.j2') if quantadb_backs_up else '' }}"
+      hba: "{{ lookup('ansible.builtin.template', 'pg_hba.conf.j2') }}"
+      ident: "{{ quantadb_inherited.ident | default('') }}"
+      settings: "{{ lookup('ansible.builtin.template', 'quantadb.conf.j2') }}"
+      formed: "{{ '' if quantadb_is_new else quantadb_formed }}"
+      inherited: "{{ quantadb_inherited | to_json(sort_keys=true) | string if quantadb_inherited else '' }}"
+      extensions: "{{ quantadb_databases | map('quantadb_extensions') | flatten if quantadb_has_data else [] }}"
+      package: "{{ quantadb_package if quantadb_own.outdated else '' }}"
+      minor: "{{ quantadb_postgresql_minor | string if quantadb_own.old_minor else '' }}"
+      adopt: "{{ quantadb_own.found in ['data', 'handmade'] }}"
+      new: "{{ quantadb_is_new and not quantadb_restore }}"
+      replace: "{{ quantadb_replace_cluster }}"
+  register: quantadb_trial
 
-- name: Install the cluster's secret
-  ansible.builtin.copy:
-    content: "{{ quantadb_secret | string | trim }}\n"
-    dest: /etc/quantadb/secret
-    owner: postgres
-    mode: "0600"
-  diff: false
-  no_log: true
+- name: Adopt the servers
+  ansible.builtin.include_tasks: adopt.yml
+  when: quantadb_adopted | length > 0
 
-# The container image derives the token in the same way.
-- name: Install the monitor token
-  ansible.builtin.copy:
-    content: "{{ ('quantadb monitor ' ~ quantadb_secret | string | trim) | hash('sha256') }}\n"
-    dest: /etc/quantadb/monitor_token
-    owner: postgres
-    mode: "0600"
-  diff: false
-  no_log: true
+- name: Restore the backup
+  quantadb_step:
+    run: [backup, restore, "{{ quantadb_restore }}", "{{ quantadb_restore_from }}"]
+  when: quantadb_restore != '' and quantadb_is_new and inventory_hostname == quantadb_founder
 
-# One file is replaced at once, so a certificate never meets the key of another.
-- name: Install the certificate and key for clients
-  ansible.builtin.copy:
-    src: "{{ quantadb_tls_file }}"
-    dest: /etc/quantadb/server.pem
-    owner: postgres
-    mode: "0600"
-    validate: >-
-      sh -c 'key=$(openssl pkey -pubout -passin pass: -in "$0") && [ "$key" = "$(openssl x509 -noout -pubkey -in "$0")" ]
-      || { echo "quantadb_tls_file needs a certificate and its key, without a passphrase" >&2; exit 1; }' %s
-  diff: false
-  when: quantadb_tls_file != ''
+# The steps compare the servers with their files, and use no handlers, whose notifications an interrupted run loses.
+- name: Write the settings on one standby
+  quantadb_step:
+    run: [member, first]
+  when: not quantadb_adopted and [inventory_hostname] == quantadb_changing[:1]
+  ignore_errors: true
+  register: quantadb_outcome
+  vars:
+    quantadb_changing: >-
+      {{ quantadb_standbys | select('in', ansible_play_batch) | map('extract', hostvars)
+         | selectattr('quantadb_trial.facts.differs') | map(attribute='inventory_hostname') | list }}
 
-- name: Describe the store of the backups
-  ansible.builtin.template:
-    src: backup.env.j2
-    dest: /etc/quantadb/backup.env
-    owner: postgres
-    mode: "0600"
-  diff: false
-  no_log: true
-  when: quantadb_backup | length > 0
+- name: Undo a failure on that standby
+  ansible.builtin.import_tasks: undo.yml
 
-- name: Refuse to replace a cluster that has backups
-  ansible.builtin.script:
-    cmd: "{{ quantadb_member }} store {{ quantadb_replace_cluster | string | quote }}"
-  when: quantadb_backup | length > 0 and quantadb_cluster_ids | length == 0
-  changed_when: false
+- name: Write the settings, and start or reload the server
+  quantadb_step:
+    run: [member, start]
+  ignore_errors: true
+  register: quantadb_outcome
 
-- name: Write pg_hba.conf
-  ansible.builtin.template:
-    src: pg_hba.conf.j2
-    dest: "{{ quantadb_etc }}/pg_hba.conf"
-    owner: postgres
-    group: postgres
-    mode: "0640"
-    backup: true
-
-- name: Forbid a second cluster
-  ansible.builtin.import_tasks: formed.yml
-  when: quantadb_cluster_ids | length > 0
-
-# This comes last, because a server with these settings forms or joins the cluster at its next start.
-- name: Write the settings
-  ansible.builtin.template:
-    src: quantadb.conf.j2
-    dest: "{{ quantadb_etc }}/conf.d/quantadb-ansible.conf"
-    owner: postgres
-    group: postgres
-    mode: "0640"
-    validate: /usr/lib/postgresql/{{ quantadb_own.major }}/bin/postgres -C port -D /etc/quantadb --config-file=%s
+- name: Undo a failure on any machine
+  ansible.builtin.import_tasks: undo.yml

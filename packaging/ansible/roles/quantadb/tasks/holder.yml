@@ -2,6 +2,7 @@
 - name: Wait until the address has settled
   ansible.builtin.script:
     cmd: settle.sh {{ quantadb_address }} {{ quantadb_timeout | int }}
+  when: quantadb_has_data
   changed_when: false
   register: quantadb_settled
 
@@ -23,7 +24,7 @@
       holds {{ quantadb_address }}. See "journalctl -u keepalived".{% endif %}
   when: >-
     quantadb_holders | length > 1
-    or (quantadb_holders + quantadb_silent == [] and 'elsewhere' not in quantadb_settled.stdout)
+    or (quantadb_holders + quantadb_silent == [] and 'elsewhere' not in quantadb_settled.stdout | default(''))
   run_once: true  # noqa: run-once
   vars:
     quantadb_holders: >-

@@ -26,31 +26,40 @@
     line: create_main_cluster = false
     create: true
     mode: "0644"
-  when: quantadb_own.cluster_id == ''
+  when: quantadb_own.found == 'blank'
 
-# A member gets another version only in its turn of the rolling upgrade.
+# A member gets another version only in its turn of the rolling upgrade.  A package can bring a new minor release of
+# PostgreSQL along, which must not restart all servers at once.
 - name: Install the packages
   ansible.builtin.apt:
     name: >-
       {{ ['curl', 'jq', 'openssl', 'ssl-cert'] + ([] if quantadb_own.cluster_id else [quantadb_package])
-         + (['pgbackrest'] if quantadb_backup else []) + (['keepalived', 'iproute2', 'perl'] if quantadb_address else []) }}
+         + quantadb_packages + quantadb_kept.packages | default([]) + (['locales'] if quantadb_locales else [])
+         + (['pgbackrest'] if quantadb_backs_up else [])
+         + (['keepalived', 'iproute2', 'perl'] if quantadb_address and quantadb_has_data else []) }}
     allow_downgrade: true
     update_cache: true
-    cache_valid_time: "{{ 3600 if quantadb_own.cluster_id and not quantadb_own.outdated else 0 }}"
+    cache_valid_time: >-
+      {{ 0 if quantadb_own.found != 'own' or quantadb_own.outdated or quantadb_own.old_minor or quantadb_own.lacks else 3600 }}
+    policy_rc_d: "{{ omit if quantadb_own.found == 'blank' else 101 }}"
+
+- name: Generate the locales
+  quantadb_step:
+    run: "{{ ['create', 'locales'] + quantadb_locales }}"
+  when: quantadb_locales | length > 0
 
 - name: Create the server
-  ansible.builtin.script:
-    cmd: >-
-      {{ quantadb_member }} create {{ quantadb_cluster_name }} {{ quantadb_discard_data | string | quote }}
-      {{ quantadb_initdb_options | map('quote') | join(' ') }}
-      {{ '--data-checksums' if quantadb_checksums | bool else '' }}
-  when: quantadb_own.cluster_id == ''
-  register: quantadb_result
-  changed_when: "'changed: ' in quantadb_result.stdout"
+  quantadb_step:
+    run: >-
+      {{ ['create', 'server', quantadb_own.system if quantadb_own.discard else '', quantadb_port, quantadb_checksums | bool]
+         + (['--wal-segsize=' ~ quantadb_inherited.segment_mb] if quantadb_inherited else []) + quantadb_initdb_options }}
+  when: quantadb_own.found == 'blank'
 
-- name: Enable data checksums on an empty server that existed before
-  ansible.builtin.script:
-    cmd: "{{ quantadb_member }} checksums"
-  when: quantadb_own.cluster_id == '' and quantadb_checksums | bool
-  register: quantadb_result
-  changed_when: "'changed: ' in quantadb_result.stdout"
+# Until now, the machine that has the primary may have lacked jq, or a server.
+- name: Check the users and databases against the new cluster
+  quantadb_step:
+    run: [objects, check]
+    input: {users: "{{ quantadb_users }}", databases: "{{ quantadb_databases }}"}
+  when: >-
+    inventory_hostname == quantadb_origin and quantadb_own.found in ['data', 'handmade']
+    or inventory_hostname == quantadb_founder and quantadb_is_new and not quantadb_restore and not quantadb_own.layout

@@ -3,18 +3,29 @@
 - name: Upgrade {{ quantadb_turn }}
   when: inventory_hostname == quantadb_turn
   block:
-    # This precedes the installation, because a package of PostgreSQL that it brings along restarts the server.
+    # This precedes the installation, because a package of PostgreSQL restarts the server.
     - name: Check that the cluster can spare {{ quantadb_turn }}
-      ansible.builtin.script:
-        cmd: "{{ quantadb_member }} spare {{ quantadb_version }}"
-      register: quantadb_result
-      changed_when: "'changed: ' in quantadb_result.stdout"
+      quantadb_step:
+        run: [turn, spare, "{{ quantadb_version }}"]
+
+    - name: Drain {{ quantadb_turn }}
+      quantadb_step:
+        run: [turn, drain]
+      when: quantadb_own.old_minor and quantadb_drain | bool
+
+    - name: Install the minor release on {{ quantadb_turn }}
+      ansible.builtin.apt:
+        name: ["postgresql-{{ quantadb_own.major }}", "postgresql-client-{{ quantadb_own.major }}"]
+        state: latest
+        only_upgrade: true
+        policy_rc_d: 101
+      when: quantadb_own.old_minor
 
     - name: Install the package on {{ quantadb_turn }}
       ansible.builtin.apt:
         name: "{{ quantadb_package }}"
+      when: quantadb_own.outdated
 
     - name: Restart and wait for {{ quantadb_turn }}
-      ansible.builtin.script:
-        cmd: "{{ quantadb_member }} load"
-      changed_when: true
+      quantadb_step:
+        run: [turn, load, "{{ quantadb_needs_checksums | bool }}"]
