@@ -91,7 +91,8 @@ start_load() {
 	await_writes
 }
 
-await_writes() { await yes sh -c "[ \$(wc -l <'$directory/load') -gt $(($(wc -l <"$directory/load") + 2)) ] && echo yes"; }
+has_more_rows() { [ "$(wc -l <"$directory/load")" -le "$1" ] || echo yes; }
+await_writes() { await yes has_more_rows $(($(wc -l <"$directory/load") + 2)); }
 
 stop_load() {	# what has happened
 	local n pause
@@ -214,7 +215,8 @@ mistakes() {
 		quantadb_settings: {quantadb.failover_timeout: 1s}
 		quantadb_backup: {QUANTADB_BACKUP_PATH: /srv/store, QUANTADB_BACKUP_TIME: 22:30}
 	END
-	refuses 'into quantadb_cluster_settings.*networks must be a list.*password must be.*unknown key conn_limit' -e @typos.yml
+	refuses 'into quantadb_cluster_settings.*networks must be a list.*password must be.*unknown key conn_limit' \
+		-e @typos.yml
 	grep -q 'BACKUP_TIME must be.*typos.yml, line 3.*Did you mean quantadb_packages' "$output" || die 'a mistake passes'
 	control rm typos.yml
 	refuses 'member of another cluster, .+shop.+ is .+Shop' -e quantadb_cluster_name=Shop
@@ -277,7 +279,8 @@ minor_release() {
 	stop_load 'one run installs a minor release'
 	[[ $(upgrade_order) == db?\ db?\ db?\ db$n ]] || die "the order is $(upgrade_order)"
 	for n in 1 2 3 4; do expect "$major.99-1" on "$n" dpkg-query -Wf '${Version}' "postgresql-$major"; done
-	expect '3|0' ask 1 "SELECT count(*), (SELECT count(*) FROM quantadb_drains) FROM quantadb_journal WHERE event = 'drain'"
+	expect '3|0' ask 1 "SELECT count(*), (SELECT count(*) FROM quantadb_drains)
+		FROM quantadb_journal WHERE event = 'drain'"
 	passed 'it drains each member, and takes the primary last'
 }
 
@@ -303,7 +306,8 @@ leave() {
 	book=leave.yml succeeds -e quantadb_leave=shop
 	stop_load 'one run leaves a primary with standbys'
 	n=$(leader)
-	await 'inert|2' ask "$n" "SELECT (quantadb_status()).state, count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
+	await 'inert|2' ask "$n" "SELECT (quantadb_status()).state, count(*) FROM pg_stat_replication
+		WHERE sync_state = 'quorum'"
 	segment=$(ask "$n" 'SELECT pg_walfile_name(pg_switch_wal())')
 	await t ask "$n" "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver"
 	on "$n" systemctl start quantadb-backup || die 'the backup fails'
@@ -367,7 +371,8 @@ adopt_with_witness() {
 by_hand() {
 	local n token
 	empty
-	on_three sh -ec 'echo "deb [signed-by=/srv/repo/quantadb.gpg] file:/srv/repo $(. /etc/os-release; echo $VERSION_CODENAME) main" \
+	on_three sh -ec '. /etc/os-release
+		echo "deb [signed-by=/srv/repo/quantadb.gpg] file:/srv/repo $VERSION_CODENAME main" \
 			>/etc/apt/sources.list.d/quantadb.list
 		apt-get -qq update; apt-get -qqy install "postgresql-$0-quantadb" >/dev/null
 		printf "%s\n" "shared_preload_libraries = quantadb" "quantadb.listen_addresses = '\''*'\''" \
@@ -427,7 +432,7 @@ keep() {
 begin_machines
 install -d -m 1777 "$directory/store"
 for stage in ${STAGES:-patroni adopt extend mistakes replace_primary add_router minor_release restore_row leave \
-	patroni adopt return_to_patroni upstream_patroni adopt return_to_patroni streaming adopt streaming adopt_with_witness \
-	by_hand restore_cluster}; do
+	patroni adopt return_to_patroni upstream_patroni adopt return_to_patroni streaming adopt \
+	streaming adopt_with_witness by_hand restore_cluster}; do
 	"$stage"
 done

@@ -98,9 +98,10 @@ subtest 'refusals' => sub {
 	QuantaCluster::append_file($existing, 'mine');
 	like(join(' ', quantadb($c, 1, 'report', $existing)), qr/\A2 .*could not write file/s, 'an existing file');
 	is(QuantaCluster::slurp($existing), 'mine', 'is kept');
-	like(join(' ', quantadb($c, 1, 'report', "$c->{dir}/none/report.tar", '-U', 'watcher')), qr/\A2 .*could not write file/s,
-		'the file is tried first');
-	like((quantadb($c, 1, qw(report - --timeout=120)))[1], qr/\Aquantadb-report\/.*\0{1024}\z/s, 'standard output gets only the archive');
+	like(join(' ', quantadb($c, 1, 'report', "$c->{dir}/none/report.tar", '-U', 'watcher')),
+		qr/\A2 .*could not write file/s, 'the file is tried first');
+	like((quantadb($c, 1, qw(report - --timeout=120)))[1], qr/\Aquantadb-report\/.*\0{1024}\z/s,
+		'standard output gets only the archive');
 	like((report(1, '-D', $c->{dir}))[0], qr/\A3 .*PG_VERSION/, 'a directory that is no data directory');
 };
 

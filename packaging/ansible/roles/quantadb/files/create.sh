@@ -59,7 +59,11 @@ step_locales() {	# names...
 	done
 }
 
-step_permit() { is_member || { as_postgres touch "$data/create_cluster.signal"; echo 'changed: gave the permission'; }; }
+step_permit() {
+	! is_member || return 0
+	as_postgres touch "$data/create_cluster.signal"
+	echo 'changed: gave the permission'
+}
 
 step_formed() {
 	put_file "$formed_file" 644 <<<"$input_formed"

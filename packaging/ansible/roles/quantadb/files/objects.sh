@@ -10,10 +10,11 @@
 
 # The cluster ignores a value that it has already, also one that it does not show.
 step_settings() {
-	local last
+	local last encoded
+	encoded=$(printf %s "$input_settings" | base64 -w0)
 	last=$(ask_cluster 'SELECT coalesce(max(number), 0) FROM :q.quantadb_journal')
-	ask_cluster "SELECT FROM jsonb_each_text(convert_from(decode('$(printf %s "$input_settings" | base64 -w0)', 'base64'),
-			'UTF8')::jsonb), :q.quantadb_set(key, value);
+	ask_cluster "SELECT FROM jsonb_each_text(convert_from(decode('$encoded', 'base64'), 'UTF8')::jsonb),
+			:q.quantadb_set(key, value);
 		SELECT 'changed: ' || reason FROM :q.quantadb_journal WHERE number > $last AND event = 'set';"
 }
 

@@ -141,7 +141,8 @@ object() {
 		('$found' = 'data' AND pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver),
 			'is a standby that is not streaming.'),
 		(current_setting('recovery_min_apply_delay') <> '0', 'has recovery_min_apply_delay, which a member cannot.'),
-		('$found' = 'data' AND current_setting('synchronous_standby_names') ~* '^\s*((any|first)\s+)?([2-9]|\d\d+)\s*\(',
+		('$found' = 'data'
+			AND current_setting('synchronous_standby_names') ~* '^\s*((any|first)\s+)?([2-9]|\d\d+)\s*\(',
 			'waits for several standbys, but for only one during an adoption. Change synchronous_standby_names.')
 		) AS objections(applies, reason) WHERE applies LIMIT 1" 2>/dev/null) ||
 		objection='refuses the user postgres. Admit it with "local all postgres peer" in pg_hba.conf.'

@@ -193,7 +193,8 @@ step_move() {
 create_cluster() {	# name, number of standbys
 	local call=quantadb_adopt
 	[ "$2" -gt 0 ] || call=quantadb_init
-	[ "$2" = 0 ] || wait_until "$timeout" answers "SELECT count(*) > 0 FROM pg_stat_replication WHERE replay_lsn > '0/0'"
+	[ "$2" = 0 ] ||
+		wait_until "$timeout" answers "SELECT count(*) > 0 FROM pg_stat_replication WHERE replay_lsn > '0/0'"
 	sql -c 'SET search_path = public' -c 'CREATE EXTENSION IF NOT EXISTS quantadb'
 	ask_cluster "SELECT FROM :q.$call('$1')"
 	echo 'changed: created the cluster'

@@ -90,7 +90,8 @@ check_limits() {
 	local entry old new
 	for entry in connections:max_connections worker_processes:max_worker_processes wal_senders:max_wal_senders \
 		prepared_xacts:max_prepared_transactions locks_per_xact:max_locks_per_transaction; do
-		old=$("$bin/pg_controldata" "$data" | grep -oP "^max_${entry%:*} setting: *\K\d+") new=$(new_value "${entry#*:}")
+		old=$("$bin/pg_controldata" "$data" | grep -oP "^max_${entry%:*} setting: *\K\d+")
+		new=$(new_value "${entry#*:}")
 		[ "${new:-$old}" -ge "$old" ] || die "${entry#*:} is $old. Lower it in a run after the adoption."
 	done
 }

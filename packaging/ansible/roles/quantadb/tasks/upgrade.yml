@@ -16,7 +16,7 @@
     - name: Install the minor release on {{ quantadb_turn }}
       ansible.builtin.apt:
         name: ["postgresql-{{ quantadb_own.major }}", "postgresql-client-{{ quantadb_own.major }}"]
-        state: latest
+        state: latest  # noqa: package-latest
         only_upgrade: true
         policy_rc_d: 101
       when: quantadb_own.old_minor
