@@ -12,7 +12,7 @@ cd /
 
 # Ansible provides a terminal, at which nobody would answer a question or leave a pager.
 exec </dev/null
-export PAGER=cat SYSTEMD_PAGER=cat
+export PAGER=cat SYSTEMD_PAGER=cat SYSTEMD_COLORS=0
 
 die() { echo "$*" >&2; exit 1; }
 

@@ -134,6 +134,9 @@ step_start_patroni() {
 			put_file "$etc/postgresql.conf" 644 <<<"data_directory = '$data'"$'\n'"include '$file'"
 		fi
 		put_file "$etc/start.conf" 644 <<<manual
+
+		# Patroni's own sessions may not work with the inventory's defaults.
+		reload
 		start_patroni
 		echo 'changed: started Patroni'
 	fi

@@ -58,7 +58,7 @@ step_drain() {
 step_verify() { quantadb verify; }
 
 step_load() {	# "true" to enable checksums
-	require_health
+	! is_running || require_health
 	configure_token
 	if [ "$1" = true ]; then
 		control stop
