@@ -120,11 +120,23 @@ knows_own_role() {
 sys.exit(not cluster.get_member(config["name"], False) or not cluster.leader)'
 }
 
-# The server keeps running.  It reads Patroni's file from here on, also if that is in another directory.
+# Patroni does not recognize a postmaster that is older than its PID file, as it is after a rolling restart.
+has_restarted_in_place() {
+	local ticks booted
+	ticks=$(sed 's/.*) //' "/proc/$(pid_line 1)/stat" | cut -d' ' -f20)
+	booted=$(sed -n 's/^btime //p' /proc/stat)
+	[ $(($(pid_line 3) - booted - ticks / $(getconf CLK_TCK))) -gt 2 ]
+}
+
+# The server otherwise keeps running.  It reads Patroni's file from here on, also if that is in another directory.
 step_start_patroni() {
 	local file
 	if ! has_patroni; then
 		stop_address
+		if has_restarted_in_place; then
+			control restart
+			wait_until "$timeout" has_left
+		fi
 		systemctl -q disable "postgresql@$major-$instance"
 		file=$(cat "$original/config_file")
 		if [ "$file" = "$etc/postgresql.conf" ]; then

@@ -152,7 +152,8 @@ object() {
 	if is_member; then
 		members=$(http_status | perl -0ne 'print join ",", map { /"name": *("[^"]*")/ } /\{[^{}]*"raft_port"[^{}]*\}/g')
 	elif has_patroni; then
-		patroni_members=$(in_patroni 'print(len(get_dcs(config).get_cluster().members))' 2>/dev/null) ||
+		patroni_members=$(in_patroni 'members = get_dcs(config).get_cluster().members
+print(sum(member.state != "stopped" for member in members))' 2>/dev/null) ||
 			patroni_members=0 objection="cannot read Patroni's configuration store. Try patronictl list."
 	fi
 }
