@@ -279,9 +279,7 @@ minor_release() {
 	stop_load 'one run installs a minor release'
 	[[ $(upgrade_order) == db?\ db?\ db?\ db$n ]] || die "the order is $(upgrade_order)"
 	for n in 1 2 3 4; do expect "$major.99-1" on "$n" dpkg-query -Wf '${Version}' "postgresql-$major"; done
-	expect '3|0' ask 1 "SELECT count(*), (SELECT count(*) FROM quantadb_drains)
-		FROM quantadb_journal WHERE event = 'drain'"
-	passed 'it drains each member, and takes the primary last'
+	passed 'it takes the primary last'
 }
 
 restore_row() {

@@ -23,7 +23,6 @@ quantadb_backup: {}
 quantadb_address: ""
 quantadb_address_parameters: {}
 quantadb_update_extension: true
-quantadb_drain: true
 quantadb_keep_inherited: true
 quantadb_restore_from: ""
 quantadb_copy_host: ""

@@ -93,11 +93,6 @@ step_await() {	# machines, voters
 	! has_pending || pending=true
 	! runs_old_files || old=true
 	! is_guest && answers "SELECT NOT current_setting('data_checksums')::bool" || checksums=true
-	if [ -e "$home/drained" ]; then
-		quantadb undrain "$(status .node)"
-		rm "$home/drained"
-		echo 'changed: ended the drain of an earlier run'
-	fi
 	echo "facts: $(status -c "{primary, pending: $pending, old: $old, checksums: $checksums}")"
 }
 

@@ -44,16 +44,6 @@ step_spare() {	# version
 
 is_standby() { status '.state == "replica"' >/dev/null; }
 
-# A drain that is incomplete, or that somebody else has begun, is no reason to stop.
-step_drain() {
-	local node
-	node=$(status .node)
-	! is_guest && [ "$(ask_cluster "SELECT count(*) FROM :q.quantadb_drains WHERE node = '$node'")" = 0 ] || return 0
-	touch "$home/drained"
-	quantadb drain "$node" || [ $? = 1 ]
-	echo 'changed: drained the member'
-}
-
 # A checksum would make a damaged page look valid.
 step_verify() { quantadb verify; }
 
@@ -69,7 +59,6 @@ step_load() {	# "true" to enable checksums
 	fi
 	echo 'changed: restarted the server'
 	await_return
-	[ ! -e "$home/drained" ] || { quantadb undrain "$(status .node)"; rm "$home/drained"; await_return; }
 }
 
 step_update() {	# version

@@ -216,7 +216,7 @@ VARIABLES = {
     'quantadb_restore_from': text(f'{WORD}(/[0-9a-f-]{{36}})?', 'NAME or NAME/CLUSTER_ID', optional=True),
     'quantadb_copy': text(TIME + '|latest|absent', f'latest, absent, or {MOMENT}', optional=True),
     'quantadb_leave_to': text('postgresql|patroni', 'postgresql or patroni'),
-    **dict.fromkeys(('quantadb_update_extension', 'quantadb_keep_inherited', 'quantadb_drain', 'quantadb_adopt',
+    **dict.fromkeys(('quantadb_update_extension', 'quantadb_keep_inherited', 'quantadb_adopt',
                      'quantadb_create_cluster'), flag),
 }
 

@@ -8,11 +8,6 @@
       quantadb_step:
         run: [turn, spare, "{{ quantadb_version }}"]
 
-    - name: Drain {{ quantadb_turn }}
-      quantadb_step:
-        run: [turn, drain]
-      when: quantadb_own.old_minor and quantadb_drain | bool
-
     - name: Install the minor release on {{ quantadb_turn }}
       ansible.builtin.apt:
         name: ["postgresql-{{ quantadb_own.major }}", "postgresql-client-{{ quantadb_own.major }}"]
