@@ -11,8 +11,8 @@ QuantaPeers::skip_unless_supported();
 my $p = QuantaPeers->new_peers(conf => "quantadb.peer_timeout = 10min\nquantadb.compare_rate = 0\n");
 my ($begin, $end) = map { "SELECT quantadb_${_}_migration('app')" } qw(begin end);
 my $payments = "SELECT string_agg(p::text, ' ' ORDER BY id) FROM app.payments p";
-my $options = "SELECT string_agg(concat_ws(' ', relation, kind, home, nullif(counters, '{}'), nullif(delete_wins, false)),
-	', ' ORDER BY relation::text) FROM quantadb_shared_tables";
+my $options = "SELECT string_agg(concat_ws(' ', relation, kind, home, nullif(counters, '{}'),
+	nullif(delete_wins, false)), ', ' ORDER BY relation::text) FROM quantadb_shared_tables";
 
 sub session
 {

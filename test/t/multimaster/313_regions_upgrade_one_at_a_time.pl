@@ -92,7 +92,8 @@ $p->sql('us', $_, timeout => 300) for 'ALTER TABLE shop.items ADD n int DEFAULT 
 $p->converge;
 $p->sql_all("INSERT INTO shop.items VALUES (ascii(quantadb_local_region())); INSERT INTO shop.tags DEFAULT VALUES");
 $p->converge;
-$p->all_are('SELECT sum(n), (SELECT count(*) FROM shop.tags) FROM shop.items', '14|2', 'the DDL of an old home arrives');
+$p->all_are('SELECT sum(n), (SELECT count(*) FROM shop.tags) FROM shop.items', '14|2',
+	'the DDL of an old home arrives');
 
 $p->sql('us', 'DELETE FROM t WHERE k = 6');
 $p->converge;

@@ -90,8 +90,10 @@ SQL
 $p->sql('eu', $_) for 'CREATE INDEX CONCURRENTLY gone ON app.posts (title)', 'CREATE INDEX CONCURRENTLY ON app.posts (born)', 'DROP INDEX CONCURRENTLY app.gone';
 $p->sql('eu', $end, timeout => 300);
 regions_agree('DDL reaches all regions, with its role and settings');
-$p->all_are($kinds, 'app.by_hand home, app.carts owned, app.events_1 latest, app.events_2 latest, app.events_rest latest, app.lines owned, '
-	  . 'app.members home, app.notes latest, app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home', 'new tables get the kinds that they can have');
+$p->all_are($kinds, 'app.by_hand home, app.carts owned, app.events_1 latest, app.events_2 latest, '
+	  . 'app.events_rest latest, app.lines owned, app.members home, app.notes latest, '
+	  . 'app.o1 owned, app.o2 owned, app.posts latest, app.teams home, app.users home',
+	'new tables get the kinds that they can have');
 $p->all_are("SELECT count(*) FROM quantadb_sequences WHERE sequence = 'app.post_ids'::regclass", '1',
 	'a sequence that replaces another gets a range');
 $p->sql($_, "INSERT INTO app.notes (body) VALUES ('$_'); UPDATE app.notes SET body = 'y' WHERE m = 'ok' AND '$_' = 'us'") for $p->regions;

@@ -47,7 +47,8 @@ my $edit = 'WITH r AS (INSERT INTO revisions DEFAULT VALUES RETURNING id) INSERT
 my $issue = "INSERT INTO invoices VALUES (nextval('numbers'), nextval('down')) RETURNING nextval('wheel')";
 $p->sql('eu', "$edit; $issue; $issue");
 $p->sql('us', "SELECT quantadb_move_schema_home('public')");
-is($p->sql('us', "$edit; $issue"), '1', 'after a move, loose sequences give other values, and an excluded one does not');
+is($p->sql('us', "$edit; $issue"), '1',
+	'after a move, loose sequences give other values, and an excluded one does not');
 is($p->sql('us', 'SELECT count(*) FROM pages JOIN revisions ON id = latest'), 2, 'bigint keys fit an integer column');
 $p->sql('eu', "SELECT quantadb_move_schema_home('public')");
 is($p->sql('eu', $issue), '3', 'the same holds after the move back');
