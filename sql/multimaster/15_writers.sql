@@ -59,12 +59,13 @@ $$;
 COMMENT ON FUNCTION quantadb_mm.has_forgotten IS
 	'whether a peer''s writers of a table include one of this region that it does not know';
 
--- Our own writer becomes known at the end of an exchange.
+-- Our own writer becomes known at the end of an exchange.  A migration has forgotten the earlier writers.
 CREATE FUNCTION quantadb_mm.lacks_own_writes(t quantadb_mm.tables, theirs jsonb) RETURNS bool
 LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
 	SELECT EXISTS (SELECT FROM jsonb_each_text(theirs -> 'writers' -> t.name)
 		WHERE value = (SELECT region FROM quantadb_mm.local)
 			AND NOT quantadb_mm.writers_of(t.id) ?& ARRAY[key, quantadb_mm.writer(t)])
+		AND t.since IS NOT DISTINCT FROM theirs -> 'options' -> t.name ->> 'since'
 $$;
 COMMENT ON FUNCTION quantadb_mm.lacks_own_writes IS
 	'whether a peer has received a table from an earlier database of this region';

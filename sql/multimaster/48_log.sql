@@ -99,6 +99,10 @@ EXCEPTION WHEN lock_not_available THEN
 WHEN OTHERS THEN
 	IF entry ? 'migration' THEN
 		RAISE;
+	ELSIF entry ? 'emptied' AND SQLSTATE = '23503' THEN
+		RAISE foreign_key_violation USING MESSAGE = format('could not apply DDL command %s of schema "%s": %s; '
+			'drop that foreign key here, keep its rows, and add it again when the shared tables have been copied',
+			number, s.name, SQLERRM);
 	END IF;
 	RAISE USING ERRCODE = SQLSTATE,
 		MESSAGE = format('could not apply DDL command %s of schema "%s": %s', number, s.name, SQLERRM),

@@ -16,14 +16,13 @@
 #include "access/relation.h"
 #include "catalog/namespace.h"
 #include "commands/trigger.h"
-#include "miscadmin.h"
 #include "storage/bufmgr.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 #include "multimaster/ddl_support.h"
-#include "multimaster/engine.h"
+#include "multimaster/rights.h"
 
 PG_FUNCTION_INFO_V1(qdb_sql_forget_plans);
 
@@ -65,8 +64,7 @@ refuse_listed(Relation emptied, Snapshot snapshot, const List *range_table)
 static bool
 is_exempt(void)
 {
-	return SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA ||
-		(InLocalUserIdChange() && InSecurityRestrictedOperation());
+	return SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA || qdb_acts_on_behalf();
 }
 
 /* The caller has locked the relations.  Its snapshot can be from before the lock, or from before the copy. */

@@ -42,6 +42,7 @@ extern QdbSessionUser qdb_adopt_rights(JsonbContainer *entry);
 extern void qdb_set_session_user(const QdbSessionUser *session);
 
 /* user_code.c */
+extern bool qdb_acts_on_behalf(void);
 extern int	qdb_watch_user_code(void);
 extern void qdb_start_own_query(QueryDesc *query);
 

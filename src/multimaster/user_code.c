@@ -32,14 +32,21 @@ static ExecutorStart_hook_type next_start = NULL;
 static ProcessUtility_hook_type next_utility = NULL;
 static const QueryDesc *own_query = NULL;
 
-static bool
-is_watched(void)
+/* Is this code running after qdb_become_user()? */
+bool
+qdb_acts_on_behalf(void)
 {
 	Oid			user;
 	int			context;
 
 	GetUserIdAndSecContext(&user, &context);
-	return (context & SECURITY_ON_BEHALF) != 0 && SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA;
+	return (context & SECURITY_ON_BEHALF) != 0;
+}
+
+static bool
+is_watched(void)
+{
+	return qdb_acts_on_behalf() && SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA;
 }
 
 static bool
