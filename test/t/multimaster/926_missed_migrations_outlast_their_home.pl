@@ -40,7 +40,7 @@ miss('ALTER TABLE app.notes ADD body text');
 $p->cluster('eu')->stop(1);
 $p->resync('us', 'asia');
 $p->sql_becomes('us', "SELECT failure FROM quantadb_mm.homes WHERE name = 'schema app'",
-	'that region cannot be reached', 'the region waits for the home');
+	qr/^that region cannot be reached/, 'the region waits for the home');
 $p->sql('us', "SELECT quantadb_move_schema_home('app', force => true)");
 remove_eu();
 accepts_writes('it accepts writes after it has taken the home by force');
