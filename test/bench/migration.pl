@@ -1,4 +1,4 @@
-# How long an empty declared migration keeps another region from writing, with few rows, with many, and with many tables.
+# How long an empty migration keeps another region from writing, with few rows, with many, and with many tables.
 #
 # The rows are written through the shared tables, so they have versions until the first round.  The "latest" table has
 # all of them, and an owned and a home table a quarter as many.  Each has a second serial column without an index.
