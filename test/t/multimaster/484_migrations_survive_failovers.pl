@@ -1,4 +1,4 @@
-# "manage.py migrate" and "rails db:migrate" run in one of three regions, while all of them write the tables.
+# "manage.py migrate" and "rails db:migrate" run in one of three regions, while all of them try to write the tables.
 # The primary of that region is killed in the middle of both, and that of another while it applies them.
 use strict;
 use warnings;
@@ -32,7 +32,7 @@ sub session
 	return DBI->connect("dbi:Pg:$conninfo", '', '', { PrintError => 0, AutoInactiveDestroy => 1 });
 }
 
-# Logs the label of each acknowledged insert, and each error that a failover or a lock does not explain.
+# Logs the label of each acknowledged insert, and each error that a failover, a lock or the migration does not explain.
 sub write_until_stopped
 {
 	my ($region) = @_;
@@ -51,7 +51,7 @@ sub write_until_stopped
 		}
 		my $error = $session->state . ' ' . $session->errstr;
 		QuantaCluster::append_file("$dir/errors", "$label: $error\n")
-		  if $error !~ /^(08|40|57P|25006)/ && $session->ping;
+		  if $error !~ /^(08|40|57P|25006)/ && ($region eq 'eu' || $error !~ /home is region "eu"/) && $session->ping;
 		undef $session;
 	}
 	return;
@@ -61,10 +61,11 @@ sub acknowledged { my ($region) = @_; return split /\n/, QuantaCluster::slurp("$
 
 sub await_writes
 {
+	my (@regions) = @_;
 	my $count = sub { my @labels = acknowledged($_[0]); return scalar @labels };
-	my %before = map { $_ => $count->($_) } $p->regions;
-	return $p->cluster('asia')->wait_for(sub { all { $count->($_) >= $before{$_} + 3 } $p->regions },
-		120, 'all regions write');
+	my %before = map { $_ => $count->($_) } @regions;
+	return $p->cluster('asia')->wait_for(sub { all { $count->($_) >= $before{$_} + 3 } @regions },
+		120, "@regions write");
 }
 
 # Returns a session whose lock lets writes pass, but not ALTER TABLE.
@@ -104,11 +105,12 @@ for my $region ($p->regions)
 	push @writers, fork() // die "could not fork: $!";
 	_exit(eval { write_until_stopped($region); 1 } ? 0 : 1) if !$writers[-1];
 }
-await_writes();
+await_writes($p->regions);
 
 # ---- the migrating region fails over ----
 
 my $waiting = "SELECT count(*) FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND NOT granted";
+$apps->declare('eu', 'begin');
 my $blocker = block_migrations('eu');
 my @runs;
 for my $command ([qw(django migrate)], [qw(rails db:migrate)])
@@ -119,27 +121,26 @@ for my $command ([qw(django migrate)], [qw(rails db:migrate)])
 }
 fail_over('eu');
 ok(!($apps->finish($_))[0], 'a migration ends with its server') for @runs;
-await_writes();
+await_writes('eu');
+$p->refused('us', $writes[-1], qr/its home is region "eu"/, 'the other regions still cannot write');
 
 # ---- a receiving region fails over ----
 
-# These migrations work without that region, but first wait for it until the timeout.
-$p->sql('eu', "ALTER ROLE app SET quantadb.peer_timeout = '2s'");
 $blocker = block_migrations('us');
 @runs = $apps->launch_migrations('eu');
 like($apps->output_of($runs[0]), qr/Running migrations:\s+Applying blog.0003/, 'Django continues where it stopped');
 like($apps->output_of($runs[1]), qr/\A== 3 ExtendPosts/, 'and so does Rails');
-$p->sql('eu', 'ALTER ROLE app RESET quantadb.peer_timeout');
+$apps->declare('eu', 'end');
 my $gave_up = "SELECT count(*) FROM quantadb_peers WHERE held_error ~ 'waiting for a lock'";
 $p->cluster('us')->wait_for(sub { $p->sql('us', "SELECT ($waiting) + ($gave_up)") > 0 }, 300,
 	'us is applying a migration');
 fail_over('us');
 $p->converge(300);
-await_writes();
+await_writes($p->regions);
 
 QuantaCluster::append_file("$dir/stop", '');
 is(waitpid($_, 0) && $?, 0, 'a writer ends') for @writers;
-is(QuantaCluster::slurp("$dir/errors"), '', 'no write was refused');
+is(QuantaCluster::slurp("$dir/errors"), '', 'no write failed for another reason');
 is($apps->visit_all->{eu}, "signed up\nsigned up\n", 'the new release works in all regions');
 $apps->regions_match_stock(qw(public forum));
 my %stored = map { $_ => 1 } split /\n/,
