@@ -1,8 +1,9 @@
 # HomesChaos.pm
 #	The faults of PeersChaos.pm on a shared schema, while an operator migrates it and moves its home.
 #
-# Migrations that ask no peer run in the middle of the faults.  Operations that need all regions run between
-# the rounds, while the backlog of the last one is still being applied.
+# New partitions, which ask no peer, appear in the middle of the faults.  Migrations and other operations that need all
+# regions run between the rounds, while the backlog of the last one is still being applied.  MigrationsChaos.pm has
+# faults within migrations.
 package HomesChaos;
 
 use strict;
@@ -15,7 +16,7 @@ use QuantaRandom;
 use Test::More;
 
 # Errors after which the manual tells the operator to try again.
-my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)|writes of all regions/;
+my $transient = qr/\b(?:40001|40P01|55P03|08...):|Call quantadb_wait_for_peers\(\)|delivered their writes/;
 
 # As for PeersChaos, and commits, the length of a fault.
 sub new
@@ -79,10 +80,26 @@ my @migrations = (
 	\&widen_column,
 	sub { new_table("extra_$_[1]", 'id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY') },
 	sub { new_table("extra_$_[1]", 'id serial PRIMARY KEY, token uuid UNIQUE DEFAULT gen_random_uuid()') },
-	sub { "CREATE TABLE app.events_$_[1] PARTITION OF app.events FOR VALUES IN ($_[1])" },
 	sub { "CREATE INDEX index_$_[1] ON " . $_[0]->some_table . ' (w)' },
 	sub { 'ALTER TABLE app.' . $_[0]{random}->pick(qw(orders notes)) . ' ALTER id TYPE bigint' },
 	\&widen_column);
+
+sub run_commands
+{
+	my ($self, @commands) = @_;
+	for my $command (@commands)
+	{
+		$self->{load}->allow_commits($self->{commits});
+		$self->operate($self->{home}, $command);
+	}
+	return;
+}
+
+sub declared
+{
+	my (@commands) = @_;
+	return ("SELECT quantadb_begin_migration('app')", @commands, "SELECT quantadb_end_migration('app')");
+}
 
 # All kinds of migrations run before one is repeated.
 sub migrate
@@ -90,23 +107,31 @@ sub migrate
 	my ($self) = @_;
 	my $queue = $self->{migrations};
 	push @$queue, $migrations[0], $self->{random}->shuffle(@migrations[ 1 .. $#migrations ]) if !@$queue;
-	$self->operate($self->{home}, 'BEGIN; ' . shift(@$queue)->($self, ++$self->{names}) . '; COMMIT');
-	return;
+	return $self->run_commands(
+		declared(map { 'BEGIN; ' . $_->($self, ++$self->{names}) . '; COMMIT' } splice(@$queue, 0, 4)));
+}
+
+sub add_partition
+{
+	my ($self) = @_;
+	my $n = ++$self->{names};
+	return $self->operate($self->{home}, "CREATE TABLE app.events_$n PARTITION OF app.events FOR VALUES IN ($n)");
 }
 
 sub let_write
 {
 	my ($self) = @_;
 	$self->SUPER::let_write;
-	$self->migrate if $self->{migrating};
+	$self->add_partition if $self->{in_round};
 	return;
 }
 
 sub round
 {
 	my ($self, @args) = @_;
-	local $self->{migrating} = 1;
-	return $self->SUPER::round(@args);
+	local $self->{in_round} = 1;
+	$self->SUPER::round(@args);
+	return $self->migrate;
 }
 
 # ---- operations that need all regions ----
@@ -148,7 +173,7 @@ sub replacements
 		"ALTER TABLE $table ADD CONSTRAINT positive_$n CHECK (w > 0)");
 }
 
-# A new table that references a home table, a change of kind, and commands that stop the other regions.
+# A new table that references a home table, a change of kind, and commands that replace a column.
 sub restructure
 {
 	my ($self) = @_;
@@ -156,14 +181,10 @@ sub restructure
 	my $n = ++$self->{names};
 	my $table = 'app.' . $self->{random}->pick(qw(notes likes orders));
 	my $child = new_table("child_$n", 'id serial PRIMARY KEY, product int REFERENCES app.products ON DELETE CASCADE');
-	for my $command ("BEGIN; $child; COMMIT", "SELECT quantadb_change_kind('$table', 'home')",
-		"ALTER TABLE $table ADD CONSTRAINT check_$n CHECK (w > $n)", "SELECT quantadb_change_kind('$table', 'latest')",
-		replacements('app.notes', $n))
-	{
-		$self->{load}->allow_commits($self->{commits});
-		$self->operate($self->{home}, $command);
-	}
-	return;
+	return $self->run_commands(
+		"SELECT quantadb_change_kind('$table', 'home')",
+		declared("BEGIN; $child; COMMIT", "ALTER TABLE $table ADD CONSTRAINT check_$n CHECK (w > $n)",
+			"SELECT quantadb_change_kind('$table', 'latest')", replacements('app.notes', $n)));
 }
 
 # The cut leaves changes in the slots that are replaced.  A move among them would have to be forced.
@@ -173,7 +194,7 @@ sub resynchronize
 	my $lock = $self->stop_moves;
 	my ($region, $peer) = $self->{random}->shuffle($self->{p}->regions);
 	$self->{p}->cut($region, $peer);
-	$self->migrate;
+	$self->add_partition;
 	$self->let_write;
 	$self->{p}->heal;
 	$self->operate($region, "SELECT quantadb_resync_peer('$peer')");

@@ -14,7 +14,7 @@ my $not_here = qr/its home is region "\w+"|unless all regions can be reached|unt
 my $resynchronizing = qr/region "\w+" does not receive the changes of region "\w+"/;
 my %allowed = (
 	sample => $any_client,
-	move => qr/$any_client|^55P03|^55000: .*(?:has not caught up|is not the home of)/,
+	move => qr/$any_client|^55P03|^55000: .*(?:has not caught up|is not the home of|while a migration)/,
 	write => qr/$any_client|^2350[35]|^55000: .*(?:$not_here|$resynchronizing)/);
 my $after_force = qr/^55000: .* has been copied from its home/;
 
