@@ -64,10 +64,16 @@ CREATE VIEW quantadb_mm.active_schemas AS
 	FROM quantadb_mm.schemas s JOIN quantadb_mm.homes h ON h.name = 'schema ' || quote_ident(s.name);
 COMMENT ON VIEW quantadb_mm.active_schemas IS 'the shared schemas, without those of a dump that is being restored';
 
+-- The policies of a partition are usually those of its parent.
+CREATE VIEW quantadb_mm.guarded_tables AS
+	SELECT name FROM quantadb_mm.tables WHERE row_security_active(relation)
+		OR EXISTS (SELECT FROM pg_partition_ancestors(relation) ancestor WHERE row_security_active(ancestor));
+COMMENT ON VIEW quantadb_mm.guarded_tables IS 'the shared tables of which row security can hide rows from this user';
+
 CREATE VIEW quantadb_mm.due_copies AS
 	SELECT h.name, h.region, s.name AS schema, h.retry_at,
 		CASE WHEN h.failure IS NULL THEN NULL
-			WHEN EXISTS (SELECT FROM quantadb_mm.tables WHERE row_security_active(relation))
+			WHEN EXISTS (SELECT FROM quantadb_mm.guarded_tables)
 			THEN 'row security hides the error' ELSE h.failure END AS failure
 	FROM quantadb_mm.homes h LEFT JOIN quantadb_mm.active_schemas s ON s.key = h.name
 	WHERE h.copy_due AND (s.name IS NOT NULL OR h.region <> (SELECT region FROM quantadb_mm.local));

@@ -56,8 +56,8 @@ CREATE VIEW quantadb_mm.table_problems AS
 			p.facts ->> key, value)
 			FROM jsonb_each_text(d.facts) WHERE key ~ '^(name$|expression )' AND value <> p.facts ->> key LIMIT 1)),
 		(6, format('shared table %s could not be compared: ', shown)
-			|| CASE WHEN p.failure IS NULL OR NOT row_security_active(t.relation) THEN p.failure
-				ELSE 'row security hides the error' END),
+			|| CASE WHEN p.failure IS NULL OR t.name NOT IN (SELECT name FROM quantadb_mm.guarded_tables)
+				THEN p.failure ELSE 'row security hides the error' END),
 		(7, CASE WHEN e.peer IS NOT NULL THEN format('copies of table %s are being exchanged', shown) END)
 	) problems (rank, problem) WHERE problem IS NOT NULL
 	UNION ALL
@@ -98,8 +98,8 @@ CREATE VIEW quantadb_mm.peer_tables AS
 		LEFT JOIN LATERAL (
 			SELECT peer, subject, code, data, CASE WHEN NOT hidden THEN hint END AS hint,
 				CASE WHEN hidden AND error IS NOT NULL THEN 'row security hides the error' ELSE error END AS error
-			FROM quantadb_mm.holds o, LATERAL (SELECT EXISTS (SELECT FROM quantadb_mm.tables
-				WHERE (name = subject OR subject LIKE 'schema %') AND row_security_active(relation))) s (hidden)
+			FROM quantadb_mm.holds o, LATERAL (SELECT EXISTS (SELECT FROM quantadb_mm.guarded_tables
+				WHERE name = subject OR subject LIKE 'schema %')) s (hidden)
 			WHERE peer = r.name ORDER BY o.error IS NULL, since LIMIT 1) h ON true
 		LEFT JOIN LATERAL (SELECT name, failure FROM quantadb_mm.due_copies
 			WHERE region = r.name AND schema IS NOT NULL ORDER BY failure LIMIT 1) f (key, failure) ON true

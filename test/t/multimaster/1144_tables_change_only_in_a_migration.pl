@@ -102,6 +102,7 @@ $p->sql_becomes('us', 'SELECT why_not FROM quantadb_peers', qr/role "auditor" do
 my $emptied = qr/cannot use shared table "\w+" until its rows have been copied/;
 $p->refused('us', $_, $emptied, "refused: $_") for 'TABLE app.payments', 'TABLE app.names', 'COPY app.pages TO STDOUT';
 like(eval { $us->do('EXECUTE names') } // $@, $emptied, 'so is a prepared statement');
+is($p->sql('eu', 'UPDATE app.payments SET cents = cents WHERE id = 1 RETURNING id'), 1, 'the other region writes');
 $p->sql('us', 'CREATE ROLE auditor');
 $p->sql_becomes('us', 'SELECT migrating_since FROM quantadb_shared_schemas', '', 'the rest is applied');
 

@@ -11,6 +11,7 @@ my $begin = "SELECT quantadb_begin_migration('public')";
 
 $p->sql_all(<<'SQL', timeout => 300);
 CREATE ROLE reader;
+GRANT SELECT ON quantadb_conflicts TO reader;
 CREATE SCHEMA other;
 CREATE TABLE other.users (id int PRIMARY KEY);
 CREATE TYPE mood AS ENUM ('a', 'b');
@@ -24,7 +25,6 @@ CREATE TABLE events_1 PARTITION OF events FOR VALUES FROM (0) TO (10);
 CREATE TABLE secrets (id int PRIMARY KEY, v text);
 SELECT quantadb_share('other.users', 'home', home => 'eu'), quantadb_share('events', 'home', home => 'eu');
 SELECT quantadb_share_schema('public', home => 'eu', ddl => true, exclude => '{private}');
-GRANT SELECT ON quantadb_conflicts TO reader;
 SQL
 $p->converge;
 

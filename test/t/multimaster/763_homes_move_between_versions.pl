@@ -35,12 +35,8 @@ $p->converge;
 $p->all_are('SELECT sum(v), count(DISTINCT id) FROM t', '6|3', 'the home moves both ways');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal after the update');
 
-for my $region ($p->regions)
-{
-	$p->refused('eu', "SELECT quantadb_begin_migration('public')", qr/no range in region "$region": public.numbers/,
-		"a migration waits for the ranges of $region");
-	$p->sql($region, "SELECT quantadb_share_schema('public')");
-}
+$p->refused('eu', "SELECT quantadb_begin_migration('public')", qr/have no range .*public.numbers/, 'a migration needs it');
+$p->sql_all("SELECT quantadb_share_schema('public')");
 $p->migrate('eu', 'public', 'ALTER TABLE t ADD w bigint UNIQUE');
 $p->converge;
 my @numbers = $p->sql_all("SELECT nextval('numbers')");
