@@ -207,7 +207,8 @@ BEGIN
 	END IF;
 	UPDATE quantadb_mm.pairs SET position = NULL, found = 0, differing = 0, resting_since = now()
 	WHERE table_id IN (SELECT id FROM quantadb_mm.tables WHERE name = ANY (names));
-	DELETE FROM quantadb_mm.emptied WHERE relation IN (SELECT relation FROM quantadb_mm.tables WHERE name = ANY (names));
+	DELETE FROM quantadb_mm.emptied
+	WHERE relation IN (SELECT relation FROM quantadb_mm.tables WHERE name = ANY (names));
 	PERFORM quantadb_mm.receive_unfence(NULL);
 	PERFORM quantadb_mm.reload();
 	PERFORM quantadb_mm.continue_sequences(t) FROM quantadb_mm.tables t WHERE name = ANY (names);

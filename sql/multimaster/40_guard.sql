@@ -290,7 +290,8 @@ BEGIN
 	UPDATE quantadb_mm.conflicts SET table_name = table_name || ' (dropped)' WHERE table_name IN (
 		SELECT coalesce(t.name, object_identity)
 		FROM pg_event_trigger_dropped_objects() LEFT JOIN quantadb_mm.tables t ON t.relation = objid
-		WHERE object_type = 'table' AND (t.id IS NOT NULL OR object_identity NOT IN (SELECT name FROM quantadb_mm.tables)));
+		WHERE object_type = 'table'
+			AND (t.id IS NOT NULL OR object_identity NOT IN (SELECT name FROM quantadb_mm.tables)));
 	PERFORM quantadb_mm.forget(objid) FROM pg_event_trigger_dropped_objects()
 	WHERE object_type = 'table'
 		AND objid IN (SELECT relation FROM quantadb_mm.tables UNION SELECT relation FROM quantadb_mm.former);

@@ -101,7 +101,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET j
 	SELECT string_agg(q::regclass::text, ', ') FROM quantadb_mm.schemas s, quantadb_mm.unranged_sequences(s.name) q
 	WHERE s.name = $1 AND migration IS NULL
 $$;
-COMMENT ON FUNCTION quantadb_mm.lacking_ranges IS 'outside a migration, the sequences of a schema that still need a range';
+COMMENT ON FUNCTION quantadb_mm.lacking_ranges IS
+	'outside a migration, the sequences of a schema that still need a range';
 
 -- That release also moved their positions with the home.
 CREATE FUNCTION quantadb_mm.check_ranges(names text[], force bool) RETURNS void

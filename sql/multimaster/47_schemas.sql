@@ -248,7 +248,8 @@ BEGIN
 			FROM quantadb_mm.plan(s.relations, quantadb_mm.shared_options() - s.relations::text[], s.only_home, s.home)
 				JOIN quantadb_mm.tables t ON t.relation = plan.relation
 			WHERE options ->> 'kind' <> 'home' OR options ->> 'home' <> s.home ORDER BY t.id;
-			PERFORM quantadb_mm.check_table(t, 'share'), quantadb_mm.check_table_sequences(t, false)
+			PERFORM quantadb_mm.check_table(t, 'share') FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
+			PERFORM quantadb_mm.check_table_sequences(t, false)
 			FROM quantadb_mm.tables t WHERE relation = ANY (s.relations);
 		ELSE
 			peers := quantadb_mm.describe_peers();

@@ -80,7 +80,8 @@ BEGIN
 	END LOOP;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.other_homes IS 'in a trial, the home tables that go to other regions, and why not others';
+COMMENT ON FUNCTION quantadb_mm.other_homes IS
+	'in a trial, the home tables that go to other regions, and why not others';
 
 -- The kinds of tables depend on each other, so they are tried in a subtransaction that is rolled back.
 CREATE FUNCTION quantadb_mm.final_options(wanted jsonb, OUT options jsonb, OUT reasons jsonb)
@@ -173,7 +174,8 @@ DECLARE
 	deadline timestamptz := clock_timestamp() + timeout;
 	options jsonb := jsonb_build_object('kind', lower(trim(kind)), 'by', by, 'counters', counters,
 		'delete_wins', delete_wins);
-	leaves oid[] := ARRAY(SELECT t.relation FROM quantadb_mm.tables t WHERE t.relation IN (SELECT quantadb_mm.leaves($1)));
+	leaves oid[] := ARRAY(SELECT t.relation FROM quantadb_mm.tables t
+		WHERE t.relation IN (SELECT quantadb_mm.leaves($1)));
 	schema text := quantadb_mm.replicated_schema(relation);
 	was_open bool;
 	known jsonb;

@@ -49,7 +49,8 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_declared IS 'refuse the running command if it needs a migration, and none is open';
+COMMENT ON FUNCTION quantadb_mm.check_declared IS
+	'refuse the running command if it needs a migration, and none is open';
 
 -- The second round delivers the conflicts and offers that the first one has caused.
 CREATE FUNCTION quantadb_mm.drain_tables(names text[], rounds int, deadline timestamptz) RETURNS void
@@ -214,7 +215,8 @@ BEGIN
 	END IF;
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.check_families IS 'raise an error unless these tables can get this region as their home';
+COMMENT ON FUNCTION quantadb_mm.check_families IS
+	'raise an error unless these tables can get this region as their home';
 
 CREATE FUNCTION quantadb_mm.open_migration(schema text, deadline timestamptz) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET jit = off AS $$

@@ -90,7 +90,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
 $$;
 COMMENT ON FUNCTION quantadb_mm.lift_fence IS 'end a fence whose transaction may have committed';
 
--- The first entry of a migration can have reached another peer, so its fence lasts until fetch_log() has asked them all.
+-- The first entry of a migration can have reached another peer, so its fence lasts until fetch_log() has asked all.
 -- A region that is left alone, or was waiting for this peer after a restore, can have lost such a fence, and gets one.
 CREATE FUNCTION quantadb_mm.release_fences(peer text, awaited bool) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -104,9 +104,11 @@ BEGIN
 	UPDATE quantadb_mm.fences f SET released = true WHERE f.peer = $1;
 	PERFORM quantadb_mm.require_copy(s.key, false) FROM quantadb_mm.active_schemas s
 	WHERE NOT alone AND EXISTS (SELECT FROM quantadb_mm.stops_of(s.name) f WHERE f.peer = $1);
-	PERFORM quantadb_mm.lift_fence(token) FROM quantadb_mm.fences f WHERE f.peer = $1 AND condition IS NOT NULL OR alone;
+	PERFORM quantadb_mm.lift_fence(token) FROM quantadb_mm.fences f
+	WHERE f.peer = $1 AND condition IS NOT NULL OR alone;
 	PERFORM quantadb_mm.receive_unfence(NULL);
 	PERFORM quantadb_mm.reload();
 END
 $$;
-COMMENT ON FUNCTION quantadb_mm.release_fences IS 'end the fences of a peer that has been removed, as far as that is safe';
+COMMENT ON FUNCTION quantadb_mm.release_fences IS
+	'end the fences of a peer that has been removed, as far as that is safe';

@@ -50,8 +50,10 @@ BEGIN
 			ranged := ranged || s.sequence::regclass;
 		END IF;
 	END LOOP;
-	FOR s IN SELECT q::regclass AS sequence, p.* FROM quantadb_mm.sequences_in(schema) q, quantadb_mm.sequence_problem(q) p
-		WHERE array_position(seen, q) IS NULL AND q <> ALL (exclude) AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q))
+	FOR s IN
+		SELECT q::regclass AS sequence, p.* FROM quantadb_mm.sequences_in(schema) q, quantadb_mm.sequence_problem(q) p
+		WHERE array_position(seen, q) IS NULL AND q <> ALL (exclude)
+			AND NOT EXISTS (SELECT FROM quantadb_mm.shared_users(q))
 			AND q NOT IN (SELECT relation FROM quantadb_mm.sequences UNION SELECT relation FROM quantadb_mm.excluded)
 			AND NOT EXISTS (SELECT FROM pg_depend
 				WHERE classid = 'pg_class'::regclass AND objid = q AND refobjid = ANY (exclude))

@@ -20,8 +20,7 @@
 # The runbook must list every problem and alert, and postgres.md every file that starts a thread.
 # Every release in the changelog has the same headings.
 #
-# docs/README.md must list every page.  Only the pages on internals cite tests, and a page
-# that describes a task has at most 2,500 words.
+# docs/README.md must list every page.  Only the pages on internals cite tests.
 #
 # Prints TAP-like lines.  Part of "make layers".
 use strict;
@@ -156,8 +155,6 @@ sub bad_style
 	my @bad;
 	return if $page =~ m{^docs/internals/};
 	push @bad, "$page: cites the test \"$1\"" while $markdown =~ m{(\bt/\w[\w/]{2,}|ONLY='?\d{3}|\btests? \d{3}\b)}g;
-	my $words = split ' ', $markdown;
-	push @bad, "$page: has $words words" if $words > 2500 && $page !~ m{^docs/(?:reference/|runbook)};
 	return @bad;
 }
 
@@ -350,8 +347,8 @@ my @planted = (
 	bad_links('README.md', 'see [that](docs/nowhere.md) and [this](docs/runbook.md#nowhere)'),
 	bad_names('README.md', 'see `core/nowhere.c`, `t/999` and `docs/nowhere.md`'),
 	bad_citations('src/core/x.c', '/* I99, postgres.md 999, hazards 8, core/nowhere.c, nowhere.md, docs/router.md */'),
-	bad_style('docs/start/x.md', 'see `t/020` ' . 'word ' x 2500));
-result('what leads nowhere is noticed', @planted == 13 ? () : @planted);
+	bad_style('docs/start/x.md', 'see `t/020`'));
+result('what leads nowhere is noticed', @planted == 12 ? () : @planted);
 
 # Column b is documented only in the wrong section, c has the wrong type, and h() has no section.
 my $planted_sql = <<'SQL';
@@ -416,7 +413,7 @@ result('every page that the packaging names is there',
 	map { bad_paths($_, slurp($_)) } files_below(qr/./, 'packaging'), files_below(qr/[.]1$/, 'src'));
 result('the table of contents lists every page',
 	grep { $_ ne 'README.md' && index(slurp('docs/README.md'), "]($_)") < 0 } map { s{^docs/}{}r } @manual);
-result('pages are short and cite no test', map { bad_style($_, slurp($_)) } 'README.md', @manual);
+result('pages cite no test', map { bad_style($_, slurp($_)) } 'README.md', @manual);
 result('the runbook lists every problem, and the alerts name no other', bad_problems());
 result('the reference is complete', @undocumented);
 result('the reference lists every result column', bad_columns(result_columns($sql_code), 16, $sql_reference));

@@ -16,7 +16,8 @@ CREATE SCHEMA other;
 CREATE TABLE other.users (id int PRIMARY KEY);
 CREATE TYPE mood AS ENUM ('a', 'b');
 CREATE SEQUENCE numbers;
-CREATE TABLE posts (id int PRIMARY KEY, author int REFERENCES other.users, m mood, no text DEFAULT 'N' || nextval('numbers'));
+CREATE TABLE posts (id int PRIMARY KEY, author int REFERENCES other.users, m mood,
+	no text DEFAULT 'N' || nextval('numbers'));
 CREATE TABLE private (id int PRIMARY KEY, v text);
 CREATE TABLE orders (region text DEFAULT quantadb_local_region(), id serial, v int, PRIMARY KEY (region, id),
 	UNIQUE (region, v));
@@ -37,7 +38,7 @@ $p->converge;
 is($p->sql('us', 'INSERT INTO events VALUES (15) RETURNING id'), 15, 'a new partition has the home of its siblings');
 
 $p->sql_all("SELECT quantadb_share_schema('public')");
-$p->all_are("SELECT count(*) FROM quantadb_shared_tables WHERE table_name ~ 'private'", 0, 'an exclusion is remembered');
+$p->all_are("SELECT count(*) FROM quantadb_shared_tables WHERE table_name ~ 'private'", 0, 'an exclusion is kept');
 
 $p->cut('eu', 'us');
 $p->sql_all("INSERT INTO secrets VALUES (1, quantadb_local_region())");

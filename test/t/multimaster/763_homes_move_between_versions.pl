@@ -35,12 +35,13 @@ $p->converge;
 $p->all_are('SELECT sum(v), count(DISTINCT id) FROM t', '6|3', 'the home moves both ways');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal after the update');
 
-$p->refused('eu', "SELECT quantadb_begin_migration('public')", qr/have no range .*public.numbers/, 'a migration needs it');
+$p->refused('eu', "SELECT quantadb_begin_migration('public')", qr/have no range .*public.numbers/,
+	'a migration needs it');
 $p->sql_all("SELECT quantadb_share_schema('public')");
 $p->migrate('eu', 'public', 'ALTER TABLE t ADD w bigint UNIQUE');
 $p->converge;
 my @numbers = $p->sql_all("SELECT nextval('numbers')");
-ok($numbers[0] != $numbers[1] && !(grep { $_ <= 500000 } @numbers), "sharing the schema again gives it ranges: @numbers");
+ok($numbers[0] != $numbers[1] && !(grep { $_ <= 500000 } @numbers), "sharing again gives it ranges: @numbers");
 $p->sql('us', $move_schema);
 is($p->sql('us', "INSERT INTO t (w) VALUES (nextval('numbers')) RETURNING w"), $numbers[1] + 1, 'and the schema moves');
 done_testing();
