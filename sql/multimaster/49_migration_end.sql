@@ -72,7 +72,7 @@ BEGIN
 		IF w.value ->> 'home' NOT IN (SELECT name FROM quantadb_mm.peers) THEN
 			reasons := reasons || jsonb_build_object(w.key, format('region "%s" is not a peer', w.value ->> 'home'));
 		ELSIF EXISTS (SELECT FROM unnest(family) r
-			WHERE NOT wanted ? r::text OR wanted -> r::text ->> 'home' <> w.value ->> 'home') THEN
+			WHERE wanted -> r::text ->> 'home' IS DISTINCT FROM w.value ->> 'home') THEN
 			reasons := reasons || jsonb_build_object(w.key, 'foreign keys connect it with a table of another home');
 		ELSE
 			options := options || (SELECT jsonb_object_agg(r, w.value) FROM unnest(family) r);

@@ -138,17 +138,19 @@ $p->all_are('SELECT n, (SELECT count(*) FROM app.users), (SELECT sum(id) FROM ap
 
 $p->sql('eu', $begin, timeout => 300);
 run('eu', 'CREATE UNIQUE INDEX one_text ON notes (v); ALTER TABLE hits DROP n;
-	ALTER TABLE lines ADD code int UNIQUE; CREATE TABLE members (team int REFERENCES teams)');
+	ALTER TABLE lines ADD code int UNIQUE; ALTER TABLE teams ADD note int REFERENCES notes;
+	CREATE TABLE members (id int REFERENCES users)');
 my $said = ($p->sql_try('eu', $end, timeout => 300))[2];
 like($said, qr/WARNING: .*table app.$_->[0] stays a home table of this region: .*$_->[1]/, "$_->[0] causes a warning")
   for [ notes => 'one_text' ], [ hits => '"n"' ], [ lines => 'lines_code_key' ], [ carts => 'app.lines references it' ],
   [ teams => 'another home' ];
-options_are('notes|hits$|carts|lines|teams|users',
-	'carts home eu, hits home eu, lines home eu, notes home eu, teams home eu, users home us', 'they have one writer');
+options_are('notes|hits$|carts|lines|teams|users|members',
+	'carts home eu, hits home eu, lines home eu, members home us, notes home eu, teams home eu, users home us',
+	'they have one writer, and a new table has the home of its parent');
 
 my $change = "SELECT quantadb_change_kind('app.notes', 'latest', delete_wins => true)";
 $p->refused('eu', $change, qr/cannot share table app.notes: .*one_text/, 'a kind needs the cause to be removed');
-$p->migrate('eu', 'app', 'DROP INDEX app.one_text', $change);
+$p->migrate('eu', 'app', 'DROP INDEX app.one_text; ALTER TABLE app.teams DROP note', $change);
 options_are('notes', 'notes latest t', 'which one migration can do');
 run('us', "INSERT INTO notes VALUES (2, 'b')");
 run('eu', "SELECT quantadb_change_kind('notes', 'home')");
