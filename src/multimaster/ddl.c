@@ -298,12 +298,19 @@ require_migrations(const char *schema)
 static void
 prepare_command(const Node *statement, QdbDdlTraits *traits)
 {
+	const RangeVar *changed;
+
 	current->harmless = traits->harmless;
 	current->idle = IsA(statement, AlterTableStmt) && qdb_alters_nothing((const AlterTableStmt *) statement);
 	if (current->idle || (IsA(statement, IndexStmt) && qdb_index_exists((const IndexStmt *) statement)))
 		traits->relation = NULL;
 	else if (traits->converts && owns_replicated(traits->relation))
 		traits->converts_alike = qdb_converts_alike((const AlterTableStmt *) statement, current->source);
+
+	/* The triggers of 0.5.0 would try to stop the other regions before they call touch(). */
+	changed = IsA(statement, RenameStmt) ? ((const RenameStmt *) statement)->relation : traits->relation;
+	if (changed != NULL && !qdb_has_migrations())
+		require_migrations(get_namespace_name(get_rel_namespace(RangeVarGetRelid(changed, NoLock, true))));
 }
 
 /* The event trigger at the start of every command.  It runs as the user.  Scripts of extensions are not described. */

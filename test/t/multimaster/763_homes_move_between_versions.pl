@@ -11,6 +11,7 @@ my $p = QuantaPeers->new(conf => "quantadb.compare_interval = 1s\n");
 $p->sql_all(<<'SQL');
 CREATE EXTENSION quantadb_multimaster VERSION '0.5.0';
 CREATE TABLE t (id bigserial PRIMARY KEY, v int UNIQUE);
+CREATE TABLE notes (id int PRIMARY KEY, v text);
 CREATE SEQUENCE numbers;
 SQL
 $p->add_peers;
@@ -27,7 +28,7 @@ $p->sql('us', 'INSERT INTO t (v) VALUES (2)');
 $p->sql('eu', $move);
 $p->sql('eu', 'INSERT INTO t (v) VALUES (3)');
 $p->refused('eu', $_, qr/outside a migration.*ALTER EXTENSION quantadb_multimaster UPDATE/s, "refused: $_")
-  for 'ALTER TABLE t ADD w int', 'CREATE TABLE u (id int)', 'DROP TABLE t';
+  for 'ALTER TABLE t ADD w int', 'CREATE TABLE u (id int)', 'DROP TABLE t', 'ALTER TABLE notes RENAME v TO w';
 my $move_schema = "SELECT quantadb_move_schema_home('public')";
 $p->refused('us', $move_schema, qr/have no range .*public.numbers/, 'a schema stays while a sequence has no range');
 $p->sql('eu', 'ALTER EXTENSION quantadb_multimaster UPDATE');
