@@ -1,5 +1,6 @@
-# A schema that was shared under release 0.5.0 is upgraded one region at a time, while clients write.  In each mixed
-# state, each region becomes the home and runs a migration.  Changes that were held before a step are applied after it.
+# A schema that was shared under release 0.5.0 is upgraded one region at a time, while clients write.  The new library
+# applies the migrations of an old home.  After the first update of the extension, there is none until the last.
+# Changes that were held before a step are applied after it.
 use strict;
 use warnings;
 use QuantaPeers;
@@ -31,18 +32,20 @@ sub move_to
 
 sub migrate
 {
-	my ($region, $state) = @_;
+	my ($region, $state, $declared) = @_;
 	my ($other) = $p->others($region);
 	my ($previous, $n) = ($round, $round + 1);
 	$round = $n;
 	move_to($region);
+	run($home, "SELECT quantadb_begin_migration('app')") if $declared;
 	as_owner($home, "BEGIN; CREATE TABLE app.t$n (id bigserial PRIMARY KEY, v text);
 		INSERT INTO app.t$n (v) VALUES ('a'); ALTER TABLE app.events ADD c$n int DEFAULT $n;
 		INSERT INTO app.users (name) VALUES ('kept $n'), ('gone'); COMMIT");
 
-	# The new column is not a copy of the old one.
-	as_owner($home, "SET quantadb.migration_window = 0; ALTER TABLE app.events DROP c$previous");
+	# Release 0.5.0 has to be told that the new column is not a copy of the old one.
+	as_owner($home, ($declared ? '' : 'SET quantadb.migration_window = 0;') . "ALTER TABLE app.events DROP c$previous");
 	as_owner($home, "DROP TABLE app.t$previous");
+	run($home, "SELECT quantadb_end_migration('app')") if $declared;
 	$p->converge;
 	as_owner($other, "INSERT INTO app.t$n (v) VALUES ('b');
 		INSERT INTO app.posts (author) SELECT id FROM app.users WHERE name IN ('kept $n', 'gone')");
@@ -108,28 +111,21 @@ as_owner('eu', 'ALTER TABLE app.events ADD c0 int');
 $writers = QuantaPeerWriters->start($p, 'app');
 migrate('eu', 'both old');
 
+my $add = 'ALTER TABLE app.notes ADD body text';
 replace_library('eu');
-migrate($_, 'eu has the new library') for qw(eu us);
+migrate('us', 'eu has the new library');
+move_to('eu');
+$p->refused('eu', $add, qr/outside a migration.*ALTER EXTENSION/s, 'eu itself asks for the update');
 update_extension('eu');
-migrate($_, 'eu is updated') for qw(us eu);
-
-# ---- commands that need all regions ----
-
-my $rename = 'ALTER TABLE app.events RENAME id TO number; ALTER TABLE app.events RENAME number TO id';
-as_owner('eu', $_) for $rename, 'ALTER TABLE app.users ALTER age DROP DEFAULT, ALTER age TYPE int USING age::int + 1',
-  'CREATE CAST (varchar AS app.mood) WITH INOUT AS IMPLICIT',
-  'BEGIN; LOCK app.posts; ALTER TABLE app.posts ADD cents int; UPDATE app.posts SET cents = 100 * price;
-	ALTER TABLE app.posts DROP price; COMMIT';
-$p->converge;
-$p->all_are("SELECT (SELECT every(age = 8) FROM app.users), sum(cents),
-	(SELECT count(*) FROM pg_cast WHERE casttarget = 'app.mood'::regtype) FROM app.posts", 't|' . 200 * $round . '|1',
-	'the old region applies them');
+$p->refused('us', 'ALTER TABLE app.notes RENAME k TO id', qr/peer "eu"/, 'the old home cannot stop an updated region');
 
 replace_library('us');
-migrate($_, 'us has the new library') for qw(eu us);
+$p->refused('eu', $add, qr/outside a migration/, 'the updated home asks for a declaration');
+$p->refused('eu', "SELECT quantadb_begin_migration('app')", qr/"us" has an earlier version/, 'which waits for us');
 update_extension('us');
-migrate('us', 'both new');
-as_owner('us', $rename);
+run($_, "SELECT quantadb_share_schema('app')") for $p->regions;
+migrate($_, 'both new', 'declared') for qw(eu us);
+$p->migrate('us', 'app', 'ALTER TABLE app.events RENAME id TO number; ALTER TABLE app.events RENAME number TO id');
 $writers->finish;
 $p->all_are('SELECT count(DISTINCT id) = count(*) FROM app.events', 't', 'no value of a sequence was drawn twice');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal');
