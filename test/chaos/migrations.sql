@@ -10,7 +10,9 @@ CREATE FUNCTION work(action text, w bigint, n int) RETURNS bool LANGUAGE plpgsql
 DECLARE
 	here text := public.quantadb_local_region();
 	k int := 1 + n % 5;
-	waits bool := EXISTS (SELECT FROM quantadb_mm.active_schemas WHERE migration IS NOT NULL AND home <> here);
+	waits bool := EXISTS (SELECT FROM quantadb_mm.active_schemas WHERE migration IS NOT NULL AND home <> here)
+		OR EXISTS (SELECT FROM quantadb_mm.homes WHERE copy_due)
+		OR EXISTS (SELECT FROM quantadb_mm.exchanges WHERE blocks_writes);
 BEGIN
 	CASE action
 	WHEN 'note' THEN INSERT INTO app.notes (region, history) VALUES (here, ARRAY[w]);
@@ -31,8 +33,8 @@ BEGIN
 	WHEN 'order' THEN INSERT INTO app.orders (history) VALUES (ARRAY[w]);
 	END CASE;
 	RETURN FOUND;
-EXCEPTION WHEN unique_violation THEN
-	-- Outside the home, a new sequence stays at its start until the migration ends.  The index objects first.
+EXCEPTION WHEN unique_violation OR foreign_key_violation THEN
+	-- In a region that waits for a migration's end or for copies, a constraint can object before the refusal.
 	RAISE USING ERRCODE = CASE WHEN waits THEN '55000' ELSE SQLSTATE END, MESSAGE = SQLERRM;
 END
 $$;
