@@ -11,6 +11,10 @@ my $c = QuantaBootstrap->new(n => 2, voters => [1]);
 my $version_file = $c->node(2)->{data} . '/PG_VERSION';
 $c->create_first($_) for $c->all;
 $c->await_cluster(1);
+
+# The entrypoint writes this rule, and a server that trusts more clients than the primary cannot join.
+QuantaCluster::append_file($c->node(1)->{data} . '/pg_hba.conf', "host all all all trust\n");
+$c->sql(1, 'SELECT pg_reload_conf()');
 $c->sql(1, 'CREATE TABLE t AS SELECT 1 n');
 $c->wait_for(sub { $c->state(2) eq 'replica' }, 60, 'n2 streams');
 

@@ -15,7 +15,7 @@ my $bin = "$c->{dir}/stand_ins";
 my $server = '--host=' . $c->node(1)->{host} . ' --port=' . $c->node(1)->{sql};
 my $version = $c->sql(1, q{SELECT extversion FROM pg_extension WHERE extname = 'quantadb'});
 my %stand_ins = (
-	runuser => 'shift 4; PGUSER=postgres exec psql "$@"',
+	runuser => 'shift 3; PGUSER=postgres exec "$@"',
 	psql => qq{exec $ENV{PG_BINDIR}/psql "\$@" $server},
 	curl => <<~"SH");
 		case \$* in *https:*) grep -qx 'Authorization: Bearer the token' || exit 22 ;; esac
@@ -37,13 +37,17 @@ sub run_script
 	return ($? >> 8) . " $output";
 }
 
+# As the role's action plugin sends it.
 sub of_role
 {
-	my ($name) = @_;
-	my $script = QuantaCluster::slurp("$packaging/ansible/roles/quantadb/files/$name");
+	my ($name, %input) = @_;
+	my $files = "$packaging/ansible/roles/quantadb/files";
+	my $script = QuantaCluster::slurp("$files/$name") =~ s{^[.] "\$\(dirname "\$0"\)/(.+)"$}{
+		QuantaCluster::slurp("$files/$1")}gemr;
 	$script =~ s{ PATH=/usr/sbin:}{ PATH=$bin:/usr/sbin:} or die "$name does not set PATH";
-	$script =~ s{ data=/var/lib/\S+}{ data=$c->{dir}};
-	return $script =~ s{/etc/quantadb/monitor_token}{$c->{dir}/role_token}r;
+	$script =~ s{\bbin=/usr/lib/\S+}{bin=$bin};
+	$script =~ s{\$home/monitor_token}{$c->{dir}/role_token};
+	return join('', "surveyed_data=$c->{dir}\n", map { "input_$_='$input{$_}'\n" } keys %input) . $script;
 }
 
 $c->sql(1, $_) for 'CREATE ROLE app LOGIN', 'GRANT CREATE ON SCHEMA public TO app', 'CREATE DATABASE shop OWNER app';
@@ -53,12 +57,14 @@ run_as($c, 'postgres', 'shop', q{CREATE EXTENSION quantadb VERSION '0.4.0'});
 run_as($c, 'app', 'shop', "ALTER DATABASE shop SET $_") for 'role = app', 'default_transaction_read_only = on';
 $c->sql(1, qq{ALTER DATABASE shop RENAME TO "shop\n"});
 
-my $said = run_script(of_role('accounts.sh'), '{"users": [{"name": "clerk", "password": "x"}], "databases": []}');
-is(planted_calls($c), '', 'the creation of users calls nothing that was planted');
-is($c->sql(1, q{SELECT count(*) FROM pg_roles WHERE rolname = 'clerk'}), 1, 'and creates them') or diag $said;
-
 # No machine has a server of this major version.
-$said = run_script(of_role('member.sh'), '', 99, 10, 'update', $version);
+my $said = run_script(of_role('objects.sh', users => '[{"name": "clerk", "password": "x"}]', databases => '[]'), '',
+	9, 10, 'accounts');
+is(planted_calls($c), '', 'the creation of users calls nothing that was planted');
+is($c->sql(1, q{SELECT count(rolpassword) FROM pg_authid WHERE rolname = 'clerk'}), 1, 'and creates them')
+  or diag $said;
+
+$said = run_script(of_role('turn.sh'), '', 9, 10, 'update', $version);
 is(planted_calls($c), '', 'nor does the update of the extensions');
 is($said, "0 changed: updated quantadb\n", 'which the name and the settings of a database do not prevent');
 
