@@ -139,13 +139,14 @@ $p->sql_all("SELECT quantadb_share('later.t', 'latest')");
 $p->sql_all('INSERT INTO later.t DEFAULT VALUES');
 $p->converge;
 $p->all_are('SELECT count(*) FROM later.t', 2, 'those of a new table get ranges');
+$p->sql_all("SELECT quantadb_share_schema('$_')") for qw(app shop);
 $p->migrate('eu', 'app', $alter);
 $p->migrate('us', 'shop', 'ALTER TABLE shop.items DROP v');
 $p->converge;
 $p->sql_all("INSERT INTO app.notes VALUES (nextval('app.numbers'), 'b')");
 $p->converge;
 $p->all_are("SELECT string_agg(w, '' ORDER BY id), count(*) FILTER (WHERE id > 500000) FROM app.notes", 'abb|2',
-	'a migration works, and gives a range to a sequence that had none');
+	'a migration works, and a sequence that had no range has one');
 $p->all_are('SELECT * FROM quantadb_compare_schemas()', '', 'the schemas are equal');
 my $compared = "SELECT compared_at > '" . $p->sql('eu', 'SELECT now()') . "' FROM quantadb_peers";
 for my $region ($p->regions)
