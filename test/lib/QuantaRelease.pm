@@ -99,6 +99,9 @@ sub check_interface
 
 	# No manual has shown these functions.  Their views remain.
 	my $internal = qr/^function quantadb_get_(?:nodes|router|router_statistics|routed_sessions)\(/;
+
+	# The changelog has the step for this break.
+	$now{'setting quantadb.migration_window'} = 1;
 	return is(join("\n", sort grep { !$now{$_} && !/$internal/ } keys %{ $self->{interface} }), '', $name);
 }
 
